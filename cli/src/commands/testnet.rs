@@ -208,6 +208,7 @@ async fn add(
     if let Some(mode) = sync {
         network.configure(&name, &format!("[sync]\nmode = \"{mode}\"\n"))?;
     }
+    access::warn_if_open(&network, network.node(&name)?, context);
     network.start(&name)?;
     network.wait_answering(std::slice::from_ref(&name), ANSWER_TIMEOUT).await?;
     if votes {

@@ -10,6 +10,7 @@ use std::path::Path;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use witan_rpc::{Client, RpcError, Wait, WriteError, Writer};
+use witan_testnet::check;
 use witan_testnet::local::Spec;
 
 fn on_one_node(case: impl AsyncFn(&mut Testnet)) {
@@ -116,12 +117,34 @@ fn local_commands_manage_a_node_that_requires_a_token() {
             assert!(said.code == Some(1) && said.stderr.contains("--rpc-token"), "{said:?}");
         }
         as_shop(testnet, "testnet fault clock n0 --ahead 10ms --json").await.json();
-        // A new node has no tokens.
-        testnet.run(&["testnet", "add", "--json"]).await.json();
+        let said = testnet.run(&["testnet", "add"]).await;
+        assert!(said.code == Some(0) && said.stderr.contains("n1 requires no token"), "{said:?}");
         testnet.network.refresh().unwrap();
         testnet.ready("n1").await;
         let said = testnet.run(&["validator", "list"]).await;
         assert!(said.stderr.contains("sees only n1"), "{said:?}");
+    });
+}
+
+#[test]
+fn a_check_whose_token_is_revoked_fails_with_that_cause() {
+    on_one_node(async |testnet| {
+        let node = testnet.network.node("n0").unwrap();
+        let added = token(&node.home, &["add", "shop"]).await.json();
+        let nodes = vec![check::Node::new("n0", &node.rpc, added["secret"].as_str()).unwrap()];
+        let subject =
+            check::Subject { genesis: testnet.network.genesis().unwrap(), nodes, absent: Vec::new() };
+        let mut revoke = |finding: &check::Finding| {
+            assert_eq!(finding.verdict, check::Verdict::NotJudged, "{finding}");
+            if finding.promise != check::PROMISES[0] {
+                return;
+            }
+            let mut command = witan(&["token", "revoke", "shop", "--home", text(&node.home)]);
+            assert!(command.as_std_mut().output().unwrap().status.success());
+        };
+        let options = check::Options { write: false, ..check::Options::default() };
+        let error = check::run(&subject, &options, &mut revoke).await.unwrap_err().to_string();
+        assert!(error.starts_with("n0: the token was refused during the check"), "{error}");
     });
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use witan_node::config::Overrides;
 use witan_node::home::Home;
 use witan_rpc::{Client, ClientError, RpcError};
-use witan_testnet::local::{Network, NodeEntry};
+use witan_testnet::local::{Network, NodeEntry, shell_quoted};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -45,10 +45,26 @@ pub(super) async fn require(nodes: &[NamedNode], need: Need, context: &Context) 
     narrow.map_or(Ok(()), |(name, error)| Err(explain(name, error)))
 }
 
+/// Warns if a new node serves everyone what other nodes serve only with a token.
+pub(super) fn warn_if_open(network: &Network, added: &NodeEntry, context: &Context) {
+    if is_open(added) && network.description().nodes.iter().any(|node| needs_token(node) == Some(true)) {
+        context.output.warn(format!(
+            "{} requires no token, although other nodes do; close it with `witan token add NAME --home {}`",
+            added.name,
+            shell_quoted(&added.home.to_string_lossy())
+        ));
+    }
+}
+
 fn is_open(node: &NodeEntry) -> bool {
+    needs_token(node) == Some(false)
+}
+
+/// `None` if the node's files are unusable.
+fn needs_token(node: &NodeEntry) -> Option<bool> {
     let home = Home::new(&node.home);
     let config = home.config(&Overrides::default());
-    matches!(config.and_then(|config| witan_node::tokens::check(&home, &config.rpc)), Ok(false))
+    config.and_then(|config| witan_node::tokens::check(&home, &config.rpc)).ok()
 }
 
 async fn refusals(

@@ -203,6 +203,8 @@ impl<'a, S: Source> Network<'a, S> {
                     return Err(CheckError::OtherChain { node: name, found, expected: chain });
                 }
                 Ok(status) => {
+                    // An earlier check may have left one.
+                    source.take_refusal();
                     asked.push(Asked { name, not_asked: None });
                     live_nodes.push(LiveNode { source, status });
                 }
@@ -276,8 +278,8 @@ impl<'a, S: Source> Network<'a, S> {
 /// Checks every invariant, passing each finding to `notify` as soon as it is ready.
 ///
 /// # Errors
-/// Fails if the genesis is unusable, no node responds, a node belongs to another chain, or the
-/// journal of acknowledged transactions cannot be read.
+/// Fails if the genesis is unusable, no node responds, a node belongs to another chain, a node refuses
+/// the token midway and before any violation, or the journal of acknowledged transactions cannot be read.
 pub async fn run<S: Source + Sync>(
     subject: &Subject<S>,
     options: &Options,
@@ -290,13 +292,22 @@ pub async fn run<S: Source + Sync>(
     };
     let (mut network, asked) = Network::connect(subject, options.waits).await?;
     let mut findings = Vec::new();
-    let mut found = |finding: Finding, findings: &mut Vec<Finding>| {
+    let sources: Vec<&S> = network.live_nodes.iter().map(|live| live.source).collect();
+    let mut found = |mut finding: Finding, findings: &mut Vec<Finding>| {
+        // The checks cannot tell a refused call from a fault of the network.
+        if let Some(error) = sources.iter().find_map(|source| refusal(*source)) {
+            if findings.iter().all(|earlier| earlier.verdict != Verdict::Broken) {
+                return Err(error);
+            }
+            finding = Finding::skipped(finding.promise, error.to_string());
+        }
         notify(&finding);
         findings.push(finding);
+        Ok(())
     };
     let live = liveness::check(&network, options.write).await;
     let works = live.verdict == Verdict::Kept;
-    found(live, &mut findings);
+    found(live, &mut findings)?;
     let history = if !options.write {
         Finding::skipped(Promise::Serializability, NO_WRITE)
     } else if works {
@@ -304,17 +315,22 @@ pub async fn run<S: Source + Sync>(
     } else {
         Finding::skipped(Promise::Serializability, "skipped because the liveness check failed")
     };
-    found(history, &mut findings);
+    found(history, &mut findings)?;
     let silent = network.refresh().await;
-    found(durability::check(&mut network, &journal, &generations).await, &mut findings);
-    found(locks::check(&mut network).await, &mut findings);
-    found(conservation::check(&mut network, options.write && works).await, &mut findings);
+    found(durability::check(&mut network, &journal, &generations).await, &mut findings)?;
+    found(locks::check(&mut network).await, &mut findings)?;
+    found(conservation::check(&mut network, options.write && works).await, &mut findings)?;
     network.refresh().await;
     let (mut agreement, chains) = agreement::check(&network, options.from).await;
     silent.iter().for_each(|name| agreement.add_gap(format!("{name}: stopped responding")));
-    found(agreement, &mut findings);
-    found(seals::check(&network, verifier, options.from, &chains).await, &mut findings);
+    found(agreement, &mut findings)?;
+    found(seals::check(&network, verifier, options.from, &chains).await, &mut findings)?;
     Ok(CheckReport::new(subject.genesis.chain().to_string(), asked, findings))
+}
+
+fn refusal(source: &impl Source) -> Option<CheckError> {
+    let why = format!("the token was refused during the check ({})", source.take_refusal()?);
+    Some(CheckError::Address { name: source.name().into(), why })
 }
 
 /// The reason reported for checks that `--no-write` skips.

@@ -3,6 +3,7 @@
 use super::CheckError;
 use crate::workload::Reach;
 use std::future::Future;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use witan_rpc::methods::{CheckPositions, MAX_PAGE};
@@ -71,6 +72,10 @@ pub trait Source: Reach {
     fn check_positions(&self, positions: Vec<Bookmark>) -> impl Future<Output = Answer<Vec<Bookmark>>> {
         async { Ok(positions) }
     }
+    /// Returns the error, if the node has refused the token since the previous call of this method.
+    fn take_refusal(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A node reached over JSON-RPC.
@@ -78,6 +83,7 @@ pub trait Source: Reach {
 pub struct Node {
     name: String,
     client: Client,
+    refusal: Arc<Mutex<Option<String>>>,
 }
 
 impl Node {
@@ -96,34 +102,40 @@ impl Node {
     pub fn with_options(name: &str, url: &str, options: &ClientOptions) -> Result<Node, CheckError> {
         let client = Client::with_options(url, &options.clone().timeout(RESPONSE_TIMEOUT));
         let refuse = |error: ClientError| CheckError::Address { name: name.into(), why: error.to_string() };
-        Ok(Node { name: name.into(), client: client.map_err(refuse)? })
+        Ok(Node { name: name.into(), client: client.map_err(refuse)?, refusal: Arc::default() })
     }
-}
 
-/// Retries a rate-limited call after the delay that the node suggests.
-async fn with_retries<T, F: Future<Output = Answer<T>>>(mut call: impl FnMut() -> F) -> Answer<T> {
-    for _ in 0..MAX_RETRIES {
-        match call().await {
-            Err(ClientError::Rpc(RpcError::RateLimited { retry_after_ms })) => {
-                sleep(Duration::from_millis(retry_after_ms.clamp(1, 1_000))).await;
+    /// Retries a rate-limited call after the delay that the node suggests, and records a refusal of the token.
+    async fn with_retries<T, F: Future<Output = Answer<T>>>(&self, mut call: impl FnMut() -> F) -> Answer<T> {
+        for _ in 0..MAX_RETRIES {
+            match call().await {
+                Err(ClientError::Rpc(RpcError::RateLimited { retry_after_ms })) => {
+                    sleep(Duration::from_millis(retry_after_ms.clamp(1, 1_000))).await;
+                }
+                answer => return answer.inspect_err(|error| self.record_refusal(error)),
             }
-            answer => return answer,
+        }
+        call().await.inspect_err(|error| self.record_refusal(error))
+    }
+
+    fn record_refusal(&self, error: &ClientError) {
+        if matches!(error.rpc(), Some(RpcError::Unauthorized | RpcError::Forbidden { .. })) {
+            *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = Some(error.to_string());
         }
     }
-    call().await
 }
 
 impl Reach for Node {
     async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
-        with_retries(|| Reach::submit(&self.client, bytes.clone(), wait, within)).await
+        self.with_retries(|| Reach::submit(&self.client, bytes.clone(), wait, within)).await
     }
 
     async fn transaction(&self, id: TxId) -> Answer<TxStatusView> {
-        with_retries(|| Reach::transaction(&self.client, id)).await
+        self.with_retries(|| Reach::transaction(&self.client, id)).await
     }
 
     async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
-        with_retries(|| Reach::strict_read(&self.client, keys)).await
+        self.with_retries(|| Reach::strict_read(&self.client, keys)).await
     }
 }
 
@@ -132,17 +144,21 @@ impl Source for Node {
         &self.name
     }
 
+    fn take_refusal(&self) -> Option<String> {
+        self.refusal.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     async fn shards(&self) -> Answer<Vec<witan_rpc::ShardView>> {
-        with_retries(|| self.client.shards()).await
+        self.with_retries(|| self.client.shards()).await
     }
 
     async fn epoch_links(&self, from: Epoch) -> Answer<EpochLinks> {
-        with_retries(|| self.client.epoch_links(from)).await
+        self.with_retries(|| self.client.epoch_links(from)).await
     }
 
     async fn check_positions(&self, positions: Vec<Bookmark>) -> Answer<Vec<Bookmark>> {
         let request = CheckPositions { positions };
-        Ok(with_retries(|| self.client.call(&request)).await?.positions)
+        Ok(self.with_retries(|| self.client.call(&request)).await?.positions)
     }
 
     async fn status(&self) -> Answer<NodeStatus> {
@@ -150,30 +166,30 @@ impl Source for Node {
             let why = format!("no response within {} s", STATUS_TIMEOUT.as_secs());
             Err(ClientError::Transport { url: redact_url(self.client.url()), why })
         };
-        timeout(STATUS_TIMEOUT, with_retries(|| self.client.status())).await.unwrap_or_else(|_| silent())
+        timeout(STATUS_TIMEOUT, self.with_retries(|| self.client.status())).await.unwrap_or_else(|_| silent())
     }
 
     async fn explain(&self) -> Answer<Explanation> {
-        with_retries(|| self.client.explain()).await
+        self.with_retries(|| self.client.explain()).await
     }
 
     async fn blocks(&self, group: GroupId, from: Height, limit: u32) -> Answer<Vec<BlockView>> {
         let page = || self.client.blocks(group, Some(from), Order::Asc, limit, None);
-        Ok(with_retries(page).await?.items)
+        Ok(self.with_retries(page).await?.items)
     }
 
     async fn seal(&self, group: GroupId, height: Height) -> Answer<SealView> {
-        with_retries(|| self.client.seal(group, height)).await
+        self.with_retries(|| self.client.seal(group, height)).await
     }
 
     async fn epoch(&self, group: GroupId, epoch: Epoch) -> Answer<EpochView> {
-        with_retries(|| self.client.epoch(group, Some(epoch), true)).await
+        self.with_retries(|| self.client.epoch(group, Some(epoch), true)).await
     }
 
     async fn locks(&self, group: GroupId) -> Answer<Vec<LockView>> {
         let (mut all, mut cursor) = (Vec::new(), None);
         for _ in 0..MAX_PAGES {
-            let page = with_retries(|| self.client.locks(group, MAX_PAGE, cursor.clone())).await?;
+            let page = self.with_retries(|| self.client.locks(group, MAX_PAGE, cursor.clone())).await?;
             all.extend(page.items);
             cursor = page.next_cursor;
             if cursor.is_none() {
@@ -188,7 +204,7 @@ impl Source for Node {
         let (mut found, mut cursor) = (Balances::default(), None);
         for _ in 0..MAX_PAGES {
             let page = || self.client.scan(&range, MAX_PAGE, cursor.clone(), At::Latest);
-            let page = with_retries(page).await?;
+            let page = self.with_retries(page).await?;
             found.items.extend(page.items.into_iter().filter_map(|item| match item.value {
                 Some(ValueView::Balance(balance)) => {
                     let key: &[u8] = item.key.as_ref();
