@@ -335,6 +335,11 @@ pub trait Engine: Sized + Debug {
     /// The blocks that a message carries: the host checks their payload (client signatures) before `step` sees them.
     fn blocks(message: &Self::Message) -> Vec<&Arc<Block>>;
 
+    /// The block that a record holds. The host checks it against the recoveries of other groups.
+    fn recorded_block(_record: &Self::Record) -> Option<&Arc<Block>> {
+        None
+    }
+
     /// Takes one input. Total: no input makes it fail or panic.
     fn step(&mut self, now: Tick, input: Input<Self>) -> Outputs<Self>;
 

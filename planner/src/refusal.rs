@@ -132,7 +132,7 @@ pub enum Refusal {
     #[error(
         "refused: group {other} has acted on a block of group {group} above {height}, according to {node}, \
          and no responding node holds that block. Dropping it could apply half a transaction. Start a node \
-         that has more of group {group}, or restore every node from one snapshot"
+         that has more of group {group}, or restore every node from one snapshot, without its data/consensus"
     )]
     InconsistentCut {
         /// The group.

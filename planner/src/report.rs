@@ -122,7 +122,7 @@ pub enum Standing {
     Follower,
     /// It becomes a member once it has caught up.
     Joining,
-    /// It holds the listed log, but its engine has not started.
+    /// It holds the listed log, but its engine has not started, or that log depends on a dropped block.
     Starting,
     /// It votes.
     Voting,
@@ -145,6 +145,8 @@ pub struct Channel {
     pub sealed_consumed: u64,
     /// The sent messages that it has acknowledged.
     pub acknowledged: u64,
+    /// The further messages from it that wait for execution, while this group has a quorum.
+    pub pending: u64,
 }
 
 /// The state of a node from which its [`Report`] derives.
@@ -270,14 +272,19 @@ impl ReplicaReport {
             let (sent, sealed_consumed) = channel_counts(sealed_records, group);
             let consumed = channel_counts(|key| store.entry(key), group).1;
             // A running group consumes these with its next block, which may be the one that approves the recovery.
-            let waiting = status.waiting_acks.get(&group).copied().filter(|_| status.has_quorum);
-            let acknowledged = acknowledged_count(|key| store.entry(key), group).max(waiting.unwrap_or(0));
-            (sent > 0 || consumed > 0).then_some(Channel {
+            let waiting = |counts: &BTreeMap<GroupId, u64>| {
+                counts.get(&group).copied().filter(|_| status.has_quorum).unwrap_or(0)
+            };
+            let pending = waiting(&status.waiting_messages).saturating_sub(consumed);
+            let acknowledged =
+                acknowledged_count(|key| store.entry(key), group).max(waiting(&status.waiting_acks));
+            (sent > 0 || consumed > 0 || pending > 0).then_some(Channel {
                 group,
                 sent,
                 consumed,
                 sealed_consumed,
                 acknowledged,
+                pending,
             })
         };
         let unsealed = sealed_height.saturating_add(1)..=height;
@@ -309,7 +316,9 @@ impl Standing {
         match status.standing {
             witan_replica::Standing::Follower => Standing::Follower,
             witan_replica::Standing::Joining => Standing::Joining,
-            witan_replica::Standing::Voter if status.consensus.is_some() => Standing::Voting,
+            witan_replica::Standing::Voter if status.consensus.is_some() && !status.has_outdated_log => {
+                Standing::Voting
+            }
             witan_replica::Standing::Voter => Standing::Starting,
             witan_replica::Standing::Lost => Standing::Lost,
             witan_replica::Standing::Rejoining => Standing::Rejoining,

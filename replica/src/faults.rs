@@ -26,6 +26,8 @@ pub enum PlantedFault {
     EnrolsBeforeDurable,
     /// A restored validator keeps the log ID of the restored epoch, and matches its records to epochs by number alone.
     KeepsOldLog,
+    /// Decides a block with envelopes that a recovery of their source has dropped.
+    DecidesDroppedEnvelopes,
     /// Transactions under the open budget travel in batches, which leaders include unchecked.
     BatchesBypassBudget,
     /// Leaders propose every admitted transaction, whatever the open budget holds.

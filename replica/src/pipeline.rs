@@ -17,7 +17,7 @@ use crate::message::{MAX_BLOCKS, Message};
 use crate::peers::HEARTBEAT;
 use crate::pool::Pool;
 use crate::propose::{BlockValidator, Progress, Proposer, Sources};
-use crate::relay::{Inbox, Outbox};
+use crate::relay::{Inbox, LoggedBlocks, Outbox};
 use crate::screening::Screening;
 use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks};
 use crate::verify::Content;
@@ -47,6 +47,7 @@ pub(crate) struct Pipeline<S> {
     sealing: Sealing,
     writes: WriteQueue,
     inbox: Inbox,
+    logged: LoggedBlocks,
     outbox: Outbox,
     block_fetcher: BlockFetcher,
     quota: ServeQuota,
@@ -85,6 +86,7 @@ impl<S: Store> Pipeline<S> {
             sealing: Sealing::new(cx.ledger.store().sealed_tip()),
             writes: WriteQueue::default(),
             inbox: Inbox::default(),
+            logged: LoggedBlocks::default(),
             outbox: Outbox::new(&cx.directory, &cx.members),
             block_fetcher: BlockFetcher::default(),
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
@@ -202,7 +204,7 @@ impl<S: Store> Pipeline<S> {
         (self.cx.has_engine || is_about_to_start)
             && !self.is_paused
             && !self.is_stranded()
-            && !self.is_overloaded()
+            && !self.is_suspended()
             && self.abandoned().is_none()
     }
 
@@ -449,7 +451,7 @@ impl<S: Store> Pipeline<S> {
 
     /// Returns the pending turn with its payload, once a block is due.
     pub(crate) fn propose(&mut self, step: &mut Step) -> Option<(Turn, Draft)> {
-        if self.writes.is_full() {
+        if self.writes.is_full() || self.has_outdated_log() {
             return None;
         }
         let (sealed, is_stalled) = (self.sealed(), self.block_fetcher.is_stalled());
@@ -492,7 +494,7 @@ impl<S: Store> Pipeline<S> {
                 self.batches.pop_decided();
                 continue;
             }
-            if self.writes.is_full() {
+            if self.writes.is_full() || self.has_outdated_log() {
                 return;
             }
             let Some(inlined) = self.batches.inline(&self.cx.ledger, &block) else {
@@ -533,6 +535,7 @@ impl<S: Store> Pipeline<S> {
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
         let changes = self.pool.on_executed(&self.cx, &executed);
         self.inbox.on_executed(&self.cx.ledger);
+        self.logged.refresh(&self.cx);
         self.proposer.on_executed(step.now, header, &changes);
         self.validator.on_executed(header.height);
         self.batches.on_executed(&self.cx, step, &mut self.pool);

@@ -7,8 +7,10 @@
 //! Every member relays, so delivery does not depend on any single node.
 
 mod inbox;
+mod logged;
 mod outbox;
 mod routes;
 
 pub(crate) use inbox::Inbox;
+pub(crate) use logged::{LoggedBlocks, has_dropped_messages};
 pub(crate) use outbox::Outbox;

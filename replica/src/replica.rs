@@ -31,7 +31,8 @@ use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
 use witan_types::{
-    EngineKind, Epoch, GroupId, Header, Height, LogId, NodeId, Outcome, PublicKey, TxId, ValidatorIndex, View,
+    Contents, EngineKind, Epoch, GroupId, Header, Height, LogId, NodeId, Outcome, PublicKey, TxId,
+    ValidatorIndex, View,
 };
 
 /// A snapshot of a group's status on this node.
@@ -95,8 +96,12 @@ pub struct GroupStatus {
     /// The last block that a recovery kept, if this ledger has sealed blocks that it discarded. It is 0 for the shards of a
     /// node whose root ledger has some. The replica then neither votes nor serves, and neither may its host.
     pub abandoned: Option<Height>,
-    /// For each group, the sent messages that it has acknowledged in envelopes that wait for a block.
+    /// For each group, the sent messages that it has acknowledged in envelopes that wait in the inbox or the consensus log.
     pub waiting_acks: BTreeMap<GroupId, u64>,
+    /// For each group, the number of messages that it has sent, according to those envelopes.
+    pub waiting_messages: BTreeMap<GroupId, u64>,
+    /// Whether this node has suspended consensus because its log depends on a block that another group's recovery dropped.
+    pub has_outdated_log: bool,
     /// Whether the root group's members have passed a recovery that this ledger lacks.
     pub lacks_recovery: bool,
     /// The time of the first block after the root group's latest recovery, unless it is pruned.
@@ -250,7 +255,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Content::Engine(..) | Content::Batch(_) if is_stale => {}
             Content::Plain(plain)
                 if is_stale && (plain.is_epoch_bound() || matches!(*plain, Message::SealedHeader(_))) => {}
-            Content::Engine(..) if self.pipeline.is_overloaded() => {}
+            Content::Engine(..) if self.pipeline.is_suspended() => {}
             Content::Engine(message, blocks) => {
                 self.pipeline.validator().set_verified(blocks);
                 self.drive(step, [Input::Message(message)]);
@@ -266,7 +271,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     fn on_timer(&mut self, step: &mut Step, timer: Timer) {
         match timer {
             // The engine is receiving no messages, so a timeout would not mean that the view failed.
-            Timer::Engine(_) if self.pipeline.is_overloaded() => {
+            Timer::Engine(_) if self.pipeline.is_suspended() => {
                 step.effects.timers.push((timer, 2 * HEARTBEAT))
             }
             Timer::Engine(bytes) => self.drive(step, [Input::Timeout(bytes)]),
@@ -366,6 +371,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         effects.persist.extend(outputs.persist);
         effects.truncate = effects.truncate.max(outputs.truncate);
         effects.timers.extend(outputs.timers);
+        self.pipeline.on_logged(outputs.recorded);
         let validated = outputs.validate.into_iter().filter_map(|block| self.pipeline.validate(step, block));
         let inputs = validated.map(|(id, verdict)| Input::Validated(id, verdict)).collect();
         for block in outputs.decided {
@@ -459,7 +465,9 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
                 .max(self.log.recovery().map_or(0, |it| it.generation)),
             keys: self.log.public_keys(),
             abandoned: pipeline.abandoned(),
-            waiting_acks: pipeline.waiting_acks(),
+            waiting_acks: pipeline.waiting(|it| it.consumed),
+            waiting_messages: pipeline.waiting(Contents::next),
+            has_outdated_log: pipeline.has_outdated_log(),
             lacks_recovery: self.members_left_at().is_some(),
             recovered_at_ms: self.branches.recovered_at_ms,
         }

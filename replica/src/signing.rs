@@ -19,8 +19,8 @@ use witan_ledger::{Directory, Member};
 use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::codec::encode;
 use witan_types::{
-    EngineKind, Epoch, GroupId, Hash, Header, Height, LogId, NodeId, PublicKey, SecretKey, ValidatorIndex,
-    Wire as _, sha256,
+    Block, EngineKind, Epoch, GroupId, Hash, Header, Height, LogId, NodeId, PublicKey, SecretKey,
+    ValidatorIndex, Wire as _, sha256,
 };
 
 /// The record that is written with a head whose durability matters. No engine reads it.
@@ -96,6 +96,13 @@ pub(crate) struct Records {
 }
 
 impl Records {
+    pub(crate) fn blocks(&self, engine: EngineKind) -> Vec<Arc<Block>> {
+        with_engine!(engine, E => {
+            let records = self.list.iter().filter_map(|(_, bytes)| <E as Engine>::Record::decode(bytes).ok());
+            records.filter_map(|record| E::recorded_block(&record).cloned()).collect()
+        })
+    }
+
     fn are_of(&self, engine: EngineKind) -> bool {
         with_engine!(engine, E => self.list.iter().all(|(_, bytes)| <E as Engine>::Record::decode(bytes).is_ok()))
     }

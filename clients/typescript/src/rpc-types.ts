@@ -350,6 +350,8 @@ export type ChannelView = {
   consumed: number;
   /** The other group. */
   group: GroupId;
+  /** The further messages from it that wait for execution, while this group has a quorum. */
+  pending: number;
   /** The messages consumed from it by sealed blocks. */
   sealedConsumed: number;
   /** The messages sent to it by sealed blocks. */
@@ -487,6 +489,11 @@ export type EpochView = {
    * Without `prove`: true if the shard was drained and is retired, so that all its epochs have ended. Otherwise absent.
    */
   drained?: boolean;
+  /**
+   * True if `lastHeight` and `lastBlockId` only repeat the record, and name the base of a recovery that another may
+   * have replaced. Ask a node that hosts the shard, without `prove`. Otherwise absent.
+   */
+  endUnconfirmed?: boolean;
   /** Its engine. */
   engine: EngineKind;
   /** The epoch, starting at 1. */

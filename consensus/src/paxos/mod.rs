@@ -106,6 +106,10 @@ impl Engine for Paxos {
         Ok(Verified::new(from, message))
     }
 
+    fn recorded_block(record: &Record) -> Option<&Arc<Block>> {
+        if let Record::Accepted(_, block) = record { Some(block) } else { None }
+    }
+
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         message.blocks()
     }

@@ -220,6 +220,10 @@ impl Engine for Pbft {
         Pbft::check(Verifier { instance, committee, rules: SafetyRules(Planted::none()) }, from, message)
     }
 
+    fn recorded_block(record: &Record) -> Option<&Arc<Block>> {
+        if let Record::Block(block) = record { Some(block) } else { None }
+    }
+
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         message.blocks()
     }

@@ -117,6 +117,10 @@ impl Engine for PrimaryBackup {
         Ok(Verified::new(from, message))
     }
 
+    fn recorded_block(record: &Record) -> Option<&Arc<Block>> {
+        if let Record::Accepted(_, block) = record { Some(block) } else { None }
+    }
+
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         if let Message::Replication(message) = message { message.blocks() } else { Vec::new() }
     }

@@ -185,6 +185,10 @@ impl Engine for Raft {
         Ok(Verified::new(from, message))
     }
 
+    fn recorded_block(record: &Record) -> Option<&Arc<Block>> {
+        if let Record::Entry(block) = record { Some(block) } else { None }
+    }
+
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         message.blocks()
     }

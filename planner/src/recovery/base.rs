@@ -17,7 +17,7 @@ pub(super) fn find<'a>(group: &Group<'a>) -> Result<Host<'a>, Refusal> {
         let is_ahead = |host: &&Host<'a>| {
             let theirs = host.replica.channels.iter().find(|it| it.group == group.id);
             // The other group has deleted what was acknowledged, so it could never send that again.
-            theirs.is_some_and(|it| it.consumed > sent || it.acknowledged > consumed)
+            theirs.is_some_and(|it| it.consumed.saturating_add(it.pending) > sent || it.acknowledged > consumed)
                 // The root group imposes a shard's recovery without a message.
                 || (group.id == GroupId::ROOT && host.replica.sealed_epoch > Some(other.latest.epoch))
         };

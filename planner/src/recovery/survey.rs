@@ -155,8 +155,11 @@ impl<'a> Group<'a> {
     }
 
     /// Whether every quorum has a member with an unbroken log, so that the group cannot have gone on unnoticed.
+    /// A log that is ahead of the ledgers shows the opposite: later epochs may have had other members.
     pub(super) fn is_witnessed(&self) -> bool {
-        self.count(|host| host.replica.standing.has_log()) + self.shape().quorum > self.latest.members.len()
+        let witnesses = self.count(|host| host.replica.standing == Standing::Voting);
+        witnesses + self.shape().quorum > self.latest.members.len()
+            && self.hosts.iter().all(|host| host.replica.highest_epoch <= self.latest.epoch)
     }
 
     /// Whether the root group has a new epoch or configuration that is not sealed. Either may start epochs of shards.
@@ -220,6 +223,19 @@ impl<'a> Group<'a> {
                 && !is_stranded
         };
         self.count(votes) >= self.shape().founders()
+    }
+
+    /// A validator that votes in a shard with enough others, but has yet to pass the root group's latest recovery. Until
+    /// then they do not count it, although the shard commits blocks.
+    pub(super) fn uncounted_voter(&self) -> Option<&Host<'a>> {
+        let reference = self.survey.reference;
+        let passed = reference.root_recoveries.as_ref()?.len();
+        let lags = |host: &&Host<'a>| {
+            host.votes()
+                && reference.roster.validators.iter().any(|it| it.validator.node == host.report.node)
+                && host.report.root_recoveries.as_ref().is_some_and(|it| it.len() < passed)
+        };
+        self.hosts.iter().find(lags).filter(|_| self.id != GroupId::ROOT && self.is_connecting())
     }
 
     /// A member in the roster that responds, but has yet to open the group.

@@ -83,6 +83,20 @@ fn a_group_with_a_quorum_is_left_alone() {
 }
 
 #[test]
+fn a_shard_is_not_recovered_because_a_voter_lags_behind_a_root_recovery() {
+    let (mut network, forced) = (Network::four().without("n3"), Request { force: true, ..request() });
+    network.replicas(ONE).for_each(|it| it.has_quorum = false);
+    planned(recover_all(&network.0, &forced));
+    for node in [0, 1] {
+        seal(&mut network, node, ROOT, 11);
+        network.0[node].root_recoveries = Some(vec![(10, Hash::ZERO)]);
+    }
+    for step in [recover_all(&network.0, &forced), recover_group(&network.0, ONE, &request())] {
+        assert_eq!(step, Ok(Step::Wait("n2 has not reached the root group's recovery".into())));
+    }
+}
+
+#[test]
 fn a_quorum_of_an_ended_epoch_does_not_count() {
     let mut network = Network::four().losing(&[ONE]);
     (network.replica(0, ONE).epoch, network.replica(0, ONE).has_quorum) = (Epoch(1), true);
@@ -102,12 +116,17 @@ fn a_missing_node_or_group_needs_force() {
 
 #[test]
 fn an_inconsistent_cut_of_shards_is_refused_before_the_root_group_is_touched() {
-    let channel = |group| Channel { group, sent: 3, consumed: 3, sealed_consumed: 3, acknowledged: 3 };
+    let channel =
+        |group| Channel { group, sent: 3, consumed: 3, sealed_consumed: 3, acknowledged: 3, pending: 0 };
     let mut network = restored();
     network.replicas(ONE).for_each(|it| it.channels = vec![channel(TWO)]);
     network.replicas(TWO).for_each(|it| it.channels = vec![channel(ONE)]);
     planned(next(&network));
-    for ahead in [Channel { consumed: 4, ..channel(ONE) }, Channel { acknowledged: 4, ..channel(ONE) }] {
+    for ahead in [
+        Channel { consumed: 4, ..channel(ONE) },
+        Channel { acknowledged: 4, ..channel(ONE) },
+        Channel { pending: 1, ..channel(ONE) },
+    ] {
         network.replica(2, TWO).channels = vec![ahead];
         let refusal = Refusal::InconsistentCut { group: ONE, height: 10, other: TWO, node: "n2".into() };
         assert_eq!(recover_all(&network.0, &Request { force: true, ..request() }), Err(refusal));
@@ -200,7 +219,7 @@ fn the_epoch_exceeds_every_log_head_and_marker() {
     (network.replica(1, ROOT).height, network.0[1].groups[0].epoch) = (11, Epoch(3));
     assert_eq!(planned(next(&network)).recovery.epoch, Epoch(4), "an unsealed block lists epoch 3");
     network.replica(0, ROOT).highest_epoch = Epoch(7);
-    assert_eq!(planned(next(&network)).recovery.epoch, Epoch(8));
+    assert_eq!(planned(next(&network)).recovery.epoch, Epoch(72), "the members of epoch 7 are unknown");
     let chosen = |epoch| recover_all(&network.0, &Request { epoch: Some(Epoch(epoch)), ..request() });
     assert_eq!(chosen(7), Err(Refusal::EpochUsed { group: ROOT, highest: Epoch(7) }));
     assert_eq!(planned(chosen(500)).recovery.epoch, Epoch(500));
@@ -209,7 +228,9 @@ fn the_epoch_exceeds_every_log_head_and_marker() {
 
 #[test]
 fn without_enough_logs_the_root_group_skips_epochs_and_advises_new_keys() {
-    for mut network in [restored(), halved().without("n1")] {
+    let mut behind_its_log = halved();
+    behind_its_log.replica(1, ROOT).standing = Standing::Starting;
+    for mut network in [restored(), halved().without("n1"), behind_its_log] {
         let plan = planned(next(&network));
         assert!(plan.recovery.epoch == Epoch(67) && says(&plan, "Rotate all"), "{plan:?}");
         let later = at_time(&mut network, NOW + 5);

@@ -37,6 +37,8 @@ pub(crate) enum EngineInput {
 #[derive(Default)]
 pub(crate) struct EngineOutputs {
     pub(crate) persist: Vec<(Seq, Vec<u8>)>,
+    /// The blocks in those records.
+    pub(crate) recorded: Vec<Arc<Block>>,
     pub(crate) truncate: Option<Truncation>,
     pub(crate) timers: Vec<(Timer, Duration)>,
     pub(crate) want: Option<Turn>,
@@ -181,13 +183,14 @@ impl<E: Engine> Adapter<E> {
     fn erase(&mut self, mut outputs: Outputs<E>) -> EngineOutputs {
         let in_log = |seq: Seq| seq.saturating_add(self.offset);
         let persist = outputs.persist.iter().map(|(seq, record)| (in_log(*seq), record.encode())).collect();
+        let recorded = outputs.persist.iter().filter_map(|(_, it)| E::recorded_block(it)).cloned().collect();
         let truncate =
             self.driver.hold(&mut outputs).map(|it| Truncation { before: in_log(it.before), ..it });
         let encode =
             |timer: &E::Timer| Timer::Engine([timer.encode().as_slice(), &self.timer_suffix].concat());
         let timers = outputs.timers.iter().map(|(timer, after)| (encode(timer), *after)).collect();
         let Outputs { want, validate, decided, behind, accuse, .. } = outputs;
-        EngineOutputs { persist, truncate, timers, want, validate, decided, behind, accuse }
+        EngineOutputs { persist, recorded, truncate, timers, want, validate, decided, behind, accuse }
     }
 }
 

@@ -11,11 +11,12 @@ use crate::message::Message;
 use crate::propose::Proposer;
 use crate::relay::Outbox;
 use crate::screening::Screening;
+use crate::signing::Records;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::configuration::ImposedEpoch;
 use witan_ledger::{Directory, Store};
-use witan_types::{Epoch, GroupId, Height, NodeId, Recovery, Seal, SealedHeader, View};
+use witan_types::{Block, Contents, Epoch, GroupId, Height, NodeId, Recovery, Seal, SealedHeader, View};
 
 /// A joiner counts as caught up within this many blocks of the group.
 const CAUGHT_UP: u64 = 16;
@@ -102,8 +103,35 @@ impl<S: Store> Pipeline<S> {
         self.abandoned = kept;
     }
 
-    pub(crate) fn waiting_acks(&self) -> BTreeMap<GroupId, u64> {
-        self.inbox.acknowledgements()
+    /// For each source group, the highest `count` of an envelope that this group may still execute.
+    pub(crate) fn waiting(&self, count: fn(&Contents) -> u64) -> BTreeMap<GroupId, u64> {
+        let logged = self.logged.envelopes().filter(|it| !self.cx.directory.is_dropped(&it.seal.outcome));
+        self.inbox.highest(logged, count)
+    }
+
+    /// Tracks the blocks in the records with which the epoch's engine will start.
+    pub(crate) fn restore_logged(&mut self, records: &Records) {
+        self.logged.extend(&self.cx, records.blocks(self.cx.members.entry().engine), false);
+    }
+
+    pub(crate) fn on_logged(&mut self, blocks: Vec<Arc<Block>>) {
+        self.logged.extend(&self.cx, blocks, true);
+    }
+
+    /// Checks the logged blocks against a new directory.
+    pub(crate) fn check_logged(&mut self, now: Now) {
+        let has_quorum = self.reaches_quorum(now);
+        self.logged.on_directory(&self.cx, has_quorum);
+    }
+
+    /// Whether the consensus log depends on a block that another group's recovery has dropped.
+    pub(crate) fn has_outdated_log(&self) -> bool {
+        self.logged.depends_on_dropped()
+    }
+
+    /// Whether the engine gets neither messages nor timeouts.
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.is_overloaded() || self.has_outdated_log()
     }
 
     pub(crate) fn set_root_abandoned(&mut self, is_abandoned: bool) {
@@ -147,7 +175,7 @@ impl<S: Store> Pipeline<S> {
         (self.cx.members, self.cx.has_engine, self.has_forked) = (members, false, false);
         self.set_directory(Arc::clone(&self.cx.directory));
         (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
-        (self.validator, self.batch_fetcher) = Default::default();
+        (self.validator, self.batch_fetcher, self.logged) = Default::default();
         self.batches.on_epoch(&self.cx, step, &mut self.pool);
         self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
         for node in self.cx.peers.connected().collect::<Vec<_>>() {

@@ -4,6 +4,8 @@ use super::Proposer;
 use crate::batches::BatchStore;
 use crate::context::{Context, Step};
 use crate::event::Timer;
+use crate::peers::HEARTBEAT;
+use crate::relay::has_dropped_messages;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::Verdict;
@@ -17,7 +19,7 @@ const MAX_TOO_EARLY: usize = 64;
 pub(crate) struct BlockValidator {
     /// Blocks in the current step's message, whose payloads the verifier has already checked.
     verified: Vec<BlockId>,
-    /// Blocks whose timestamp is still too far in the future.
+    /// Blocks whose timestamp is still too far in the future, or whose messages a recovery has dropped.
     too_early: Vec<Arc<Block>>,
 }
 
@@ -36,7 +38,7 @@ impl BlockValidator {
         std::mem::take(&mut self.too_early)
     }
 
-    /// Validates a block before voting. Returns `None` if its timestamp is too far in the future.
+    /// Validates a block before voting. Returns `None` if it has to wait for revalidation.
     pub(crate) fn validate<S: Store>(
         &mut self,
         cx: &Context<S>,
@@ -58,19 +60,26 @@ impl BlockValidator {
                 || held.verify(&cx.members.holders(), cx.members.committee()).is_ok()
         };
         match validity {
+            // No final verdict, because another recovery may replace this one and keep the messages.
+            Validity::Valid if has_dropped_messages(cx, &block) => self.postpone(step, block, HEARTBEAT),
             Validity::Valid if block.payload.named().all(is_available) => {
                 proposer.undecided.insert(step.now.tick, id, &block);
                 return Some((id, Verdict::Valid));
             }
             Validity::Valid | Validity::Never => return Some((id, Verdict::Never)),
-            Validity::NotYet if self.too_early.len() < MAX_TOO_EARLY => {
+            Validity::NotYet => {
                 let horizon = wall_ms.saturating_add(cx.ledger.parameters().max_drift_ms);
                 let wait = block.header.time_ms.saturating_sub(horizon).clamp(1, 1_000);
-                step.effects.timers.push((Timer::Revalidate, Duration::from_millis(wait)));
-                self.too_early.push(block);
+                self.postpone(step, block, Duration::from_millis(wait));
             }
-            Validity::NotYet => {}
         }
         None
+    }
+
+    fn postpone(&mut self, step: &mut Step, block: Arc<Block>, wait: Duration) {
+        if self.too_early.len() < MAX_TOO_EARLY {
+            step.effects.timers.push((Timer::Revalidate, wait));
+            self.too_early.push(block);
+        }
     }
 }

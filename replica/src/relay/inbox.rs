@@ -5,7 +5,7 @@ use std::sync::Arc;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Directory, Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
 use witan_types::block::MAX_ENVELOPES;
-use witan_types::{Envelope, GroupId, codec::encoded_length};
+use witan_types::{Contents, Envelope, GroupId, codec::encoded_length};
 
 /// Maximum number of inbox envelopes per source group. The source retransmits any that are dropped.
 const MAX_WAITING: usize = 256;
@@ -70,12 +70,19 @@ impl Inbox {
         }
     }
 
-    /// For each source group, the most messages that a waiting envelope acknowledges.
-    pub(crate) fn acknowledgements(&self) -> BTreeMap<GroupId, u64> {
-        let most = |(source, waiting): (&GroupId, &BTreeMap<u64, Waiting>)| {
-            Some((*source, waiting.values().map(|it| it.envelope.contents.consumed).max()?))
-        };
-        self.waiting.iter().filter_map(most).collect()
+    /// For each source group, the highest `count` of an envelope that waits here or is among `logged`.
+    pub(crate) fn highest<'a>(
+        &'a self,
+        logged: impl Iterator<Item = &'a Envelope>,
+        count: fn(&Contents) -> u64,
+    ) -> BTreeMap<GroupId, u64> {
+        let mut highest = BTreeMap::new();
+        for envelope in self.waiting.values().flat_map(BTreeMap::values).map(|it| &*it.envelope).chain(logged)
+        {
+            let entry = highest.entry(envelope.source()).or_default();
+            *entry = count(&envelope.contents).max(*entry);
+        }
+        highest
     }
 
     /// Removes and returns the groups that have missed an acknowledgement.
@@ -174,7 +181,7 @@ impl Inbox {
 }
 
 /// Whether an envelope has unconsumed messages or a new acknowledgement.
-fn is_useful<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> bool {
+pub(super) fn is_useful<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> bool {
     let (source, contents) = (envelope.source(), &envelope.contents);
     let has_news =
         contents.next() > ledger.consumed(source) || contents.consumed > ledger.acknowledged(source);

@@ -93,6 +93,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let identity = Identity { node: cx.members.own_node(), validator };
         let members = Membership::new(terms, base, identity, cx.members.committee().scheme());
         self.pipeline.enter_epoch(step, members, is_screened);
+        if let Some(startup) = &self.startup {
+            self.pipeline.restore_logged(&startup.records);
+        }
         self.renew_verifier(step);
         // A later recovery may end this epoch too.
         self.recover(step);
@@ -114,6 +117,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     pub(super) fn set_directory(&mut self, step: &mut Step, directory: Arc<Directory>) {
         self.pipeline.set_directory(directory);
+        self.pipeline.check_logged(step.now);
         self.boundary.missed = self.find_missed_recovery();
         self.renew_verifier(step);
         self.enrol(step);

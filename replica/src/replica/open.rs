@@ -208,10 +208,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
         let (ledger, peers) = (ledger.under(scheme), Default::default());
         let cx = Context { members, directory, ledger, peers, has_engine: false, stretch: 1, mutant };
+        let mut pipeline = Pipeline::new(cx, now, screening, (open.mempool, open.min_batch_bytes));
+        pipeline.restore_logged(&startup.records);
         let mut replica = Replica {
             engine: None,
             startup: Some(startup),
-            pipeline: Pipeline::new(cx, now, screening, (open.mempool, open.min_batch_bytes)),
+            pipeline,
             log,
             verifier,
             deferred: Deferred::default(),

@@ -53,7 +53,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     pub(super) fn wants_seat(&self, now: Now) -> bool {
         let cx = self.pipeline.context();
         !self.pipeline.is_paused()
-            && !self.pipeline.is_overloaded()
+            && !self.pipeline.is_suspended()
             && self.views.backoff.until <= now.tick.0
             && !cx.directory.needs_stand_in(cx.members.instance().group, cx.clock_ms(now))
     }
@@ -99,7 +99,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         // A paused member must not take over, and neither must one that has stopped listening.
         if self.views.reported.is_some_and(is_recent)
             || self.pipeline.is_paused()
-            || self.pipeline.is_overloaded()
+            || self.pipeline.is_suspended()
         {
             return;
         }

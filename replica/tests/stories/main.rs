@@ -19,6 +19,7 @@ mod hosts;
 mod intake;
 mod leaders;
 mod low_space;
+mod outdated_logs;
 mod parameters;
 mod permissions;
 mod proposing;

@@ -212,6 +212,9 @@ pub struct ChannelView {
     pub sealed_consumed: u64,
     /// The sent messages that it has acknowledged.
     pub acknowledged: u64,
+    /// The further messages from it that wait for execution, while this group has a quorum.
+    #[serde(default)]
+    pub pending: u64,
 }
 
 /// A page of the accounts that are allowed or have a quota: the result of `chain_listSigners`.

@@ -64,12 +64,13 @@ fn group(latest: GroupMembership) -> GroupReport {
 }
 
 fn replica(hosted: HostedGroup, latest_engine: EngineKind) -> ReplicaReport {
-    let channel = |ChannelView { group, sent, consumed, sealed_consumed, acknowledged }| Channel {
+    let channel = |ChannelView { group, sent, consumed, sealed_consumed, acknowledged, pending }| Channel {
         group,
         sent,
         consumed,
         sealed_consumed,
         acknowledged,
+        pending,
     };
     ReplicaReport {
         epoch: hosted.epoch,

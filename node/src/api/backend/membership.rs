@@ -78,12 +78,13 @@ fn group_membership(directory: &Directory, latest: GroupReport) -> Option<GroupM
 }
 
 fn hosted_group(replica: ReplicaReport) -> HostedGroup {
-    let channel = |Channel { group, sent, consumed, sealed_consumed, acknowledged }| ChannelView {
+    let channel = |Channel { group, sent, consumed, sealed_consumed, acknowledged, pending }| ChannelView {
         group,
         sent,
         consumed,
         sealed_consumed,
         acknowledged,
+        pending,
     };
     HostedGroup {
         epoch: replica.epoch,

@@ -121,5 +121,8 @@ fn acknowledgements_are_reported_while_they_wait_for_a_block() {
         Arc::make_mut(&mut ack).contents.consumed = consumed;
         inbox.insert(ack, &ledger);
     }
-    assert_eq!(inbox.acknowledgements(), [(GroupId(2), 5), (GroupId(3), 1)].into());
+    assert_eq!(
+        inbox.highest(std::iter::empty(), |it| it.consumed),
+        [(GroupId(2), 5), (GroupId(3), 1)].into()
+    );
 }

@@ -207,6 +207,7 @@ impl NodeBackend {
             has_work: status.has_work,
             contradicted: status.contradicted,
             waits_for_disk: status.waits_for_disk,
+            has_outdated_log: status.has_outdated_log,
             stalled: progress.stalled(now),
             still: progress.still(now),
             mempool: Fill {

@@ -135,6 +135,8 @@ pub(super) struct GroupSituation {
     pub(super) contradicted: bool,
     /// Whether voting is suspended until the disk catches up.
     pub(super) waits_for_disk: bool,
+    /// Whether voting is suspended because the consensus log depends on a dropped block.
+    pub(super) has_outdated_log: bool,
     /// The time without a block despite pending work and a quorum.
     pub(super) stalled: Duration,
     /// The time since the last block.

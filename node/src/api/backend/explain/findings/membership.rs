@@ -39,7 +39,8 @@ pub(super) fn outdated(situation: &Situation, found: &mut Vec<Found>) {
     {
         let text = format!("{me} is catching up: group {group} has changed its members or their keys.");
         let fix = format!(
-            "Wait. Only if no member has the later blocks, run {}.",
+            "Wait, or add {me} again if a permissioned network has removed it. Only if no member has the later \
+             blocks, run {}.",
             recover_command(situation, &[*group])
         );
         found.push(critical("SYNCING", Some(*group), &[me], text, fix));
@@ -62,6 +63,15 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
             "its disk can't keep up with the group",
             format!(
                 "Check {me}'s disk and other processes that write to it. Voting resumes once the disk has caught up."
+            ),
+        )
+    } else if let Some(outdated) = situation.groups.iter().find(|group| group.has_outdated_log) {
+        (
+            "its consensus log depends on a block that another group's recovery dropped",
+            format!(
+                "If group {} has no quorum, run {}.",
+                outdated.group,
+                recover_command(situation, &[outdated.group])
             ),
         )
     } else if let Some(key) = &situation.missing_key {
