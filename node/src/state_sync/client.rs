@@ -95,7 +95,9 @@ impl Client {
             }
             if Instant::now() >= next_tick {
                 self.follow_topology();
-                let peers = self.network.peers().into_iter().filter(|peer| peer.state_sync);
+                // A lost node can use no snapshot, and its requests would hold back the peers' pruning.
+                let is_lost = self.installer.topology.is_abandoned(GroupId::ROOT);
+                let peers = self.network.peers().into_iter().filter(|peer| peer.state_sync && !is_lost);
                 let (peers, db): (Vec<NodeId>, _) =
                     (peers.map(|peer| peer.node).collect(), &self.installer.ledgers.db);
                 self.sync.tick(Tick(self.started.elapsed()), &peers, |group| db.ledger(group).sealed_tip());

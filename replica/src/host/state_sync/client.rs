@@ -371,7 +371,8 @@ impl StateSync {
             ((need, state.lag.sealed), FIRST_PATIENCE.saturating_mul(1 << state.failures.min(MAX_DOUBLINGS)));
         // A lower snapshot would leave this node as stuck as before.
         let above = state.lag.sealed.max(state.lag.peers_floor.saturating_sub(1));
-        let download = Download::new(now, state.rules.clone(), above, Some(lead), patience);
+        let download = Download::new(now, state.rules.clone(), above, Some(lead), patience)
+            .extending(Arc::clone(&self.directory), state.lag.sealed);
         self.add_turn(lead);
         self.attempt = Some(Attempt { group, number: self.next_id(), download, cause, is_installing: false });
     }

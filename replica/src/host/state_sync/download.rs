@@ -2,6 +2,7 @@
 
 use super::message::{SyncRequest, SyncResponse};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_ledger::Directory;
@@ -9,7 +10,7 @@ use witan_ledger::snapshot::{
     Head, HeadAssembler, Part, PartId, Position, RootLink, Rules, SnapshotError, SnapshotVerifier,
 };
 use witan_types::codec::encoded_length;
-use witan_types::{Epoch, GroupId, Height, NodeId};
+use witan_types::{Epoch, GroupId, Height, NodeId, Recovery};
 
 /// The maximum number of peers that export the snapshot, since each reads its whole state for it.
 const MAX_SOURCES: usize = 4;
@@ -33,7 +34,7 @@ enum Stage {
     Preparing,
     Ready,
     Unavailable,
-    /// It sent an invalid response.
+    /// It sent an invalid response, or the head of another branch.
     Faulty,
 }
 
@@ -55,6 +56,8 @@ impl Source {
 #[derive(Debug)]
 pub(super) struct Download {
     rules: Rules,
+    /// The directory and sealed height of the ledger that the snapshot replaces.
+    replaced: Option<(Arc<Directory>, Height)>,
     /// The acceptable heights, which narrow to one when the lead answers.
     heights: (Height, Height),
     /// The peer that chooses the height. A resumed download has none.
@@ -83,6 +86,7 @@ impl Download {
         let (heights, sources) = ((above.saturating_add(1), Height::MAX), BTreeMap::new());
         Download {
             rules,
+            replaced: None,
             heights,
             lead,
             verifier: None,
@@ -99,6 +103,28 @@ impl Download {
     pub(super) fn resuming(self, verifier: SnapshotVerifier) -> Download {
         let height = verifier.header().height;
         Download { heights: (height, height), verifier: Some(verifier), ..self }
+    }
+
+    /// Accepts only a head whose chain includes the blocks that are `sealed` here.
+    pub(super) fn extending(self, directory: Arc<Directory>, sealed: Height) -> Download {
+        Download { replaced: Some((directory, sealed)), ..self }
+    }
+
+    /// Whether a link leaves the root group's chain below its sealed height. Every branch verifies from genesis, so
+    /// such a snapshot could undo a recovery, or release the shards of a lost branch.
+    fn is_of_other_branch(&self, link: &RootLink) -> bool {
+        let Some((directory, sealed)) = &self.replaced else { return false };
+        let is_passed = |recovery: &Recovery| {
+            directory.imposed(GroupId::ROOT, recovery.epoch).is_some_and(|it| it.recovery() == recovery)
+        };
+        let (last, is_known) = match link {
+            RootLink::Closed(link) => {
+                (&link.closing, directory.epoch(GroupId::ROOT, link.record.epoch).is_some())
+            }
+            RootLink::Recovered(pair) => (&pair.0, is_passed(&pair.1.certificate.recovery)),
+            RootLink::Generation(pair) => (&pair.0, is_passed(pair.1.recovery())),
+        };
+        last.header.height < *sealed && !is_known
     }
 
     /// Learns the epochs of a newer directory, one of which may have sealed the head.
@@ -189,6 +215,15 @@ impl Download {
         request: SyncRequest,
         response: Option<SyncResponse>,
     ) -> Result<Option<Part>, SnapshotError> {
+        let links: &[RootLink] = match &response {
+            Some(SyncResponse::Part(Part::Head(head))) => &head.links,
+            Some(SyncResponse::Links(links)) => links,
+            _ => &[],
+        };
+        if links.iter().any(|link| self.is_of_other_branch(link)) {
+            // No penalty, because this node may be the lost one.
+            self.sources.insert(node, Source { stage: Stage::Faulty, ..Source::default() });
+        }
         let Some(source) = self.sources.get_mut(&node).filter(|source| source.stage != Stage::Faulty) else {
             return Ok(None);
         };

@@ -95,3 +95,29 @@ fn links_of_another_branch_and_lost_responses_cost_an_honest_peer_nothing() {
     // The stale peer is reported later, for parts that do not match the head.
     assert_eq!(synced(vec![stale, lossy]), (50, vec![0]));
 }
+
+#[test]
+fn a_snapshot_must_include_the_sealed_blocks_of_the_root_group() {
+    // The peer's chain has a recovery after each of its first `epochs - 1` blocks.
+    for (epochs, own_epochs, sealed, installs) in [
+        (4, 1, 1, true),
+        (4, 1, 2, false),
+        (4, 3, 3, true),
+        (4, 3, 4, false),
+        (50, 3, 3, true),
+        (50, 3, 4, false),
+    ] {
+        let directory = Arc::new(Directory::read(&genesis(), &root_peer(own_epochs, 1_000, Some).store));
+        let hosted = vec![(rules_of(ROOT).with_epochs(&directory), sealed)];
+        let sync = StateSync::new(directory, hosted, (SyncMode::Auto, Retention::default()), 0);
+        let pruned = root_peer(epochs, 1_000, |response| match response {
+            SyncResponse::Holdings(_) => {
+                Some(SyncResponse::Holdings(vec![Holding { group: ROOT, floor: TIP, sealed: TIP }]))
+            }
+            other => Some(other),
+        });
+        let mut network = Network { sync, sealed, ..Network::new(SyncMode::Auto, vec![pruned]) };
+        assert_eq!(network.run(60, |it| it.discards > 0), installs, "{epochs} epochs, sealed {sealed}");
+        assert!(network.reported.is_empty());
+    }
+}
