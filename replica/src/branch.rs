@@ -47,6 +47,12 @@ impl Branch {
         !self.is_abandoned && latest(self) == latest(own)
     }
 
+    /// Whether this branch's next recovery after `own` keeps the root block at `height`.
+    pub(crate) fn keeps(&self, own: &[Fork], height: Height) -> bool {
+        let next = self.forks.strip_prefix(own).and_then(<[Fork]>::first);
+        !self.is_abandoned && self.omitted == 0 && next.is_some_and(|next| next.base >= height)
+    }
+
     /// The height at which this branch leaves a root chain with the recoveries `own`. `None` if it is behind that
     /// chain, or is known to be the older one.
     pub(crate) fn leaves(&self, own: &[Fork]) -> Option<Height> {
@@ -73,7 +79,7 @@ impl Discounted {
     }
 
     pub(crate) fn nodes(&self, group: GroupId) -> BTreeSet<NodeId> {
-        self.0.iter().map(|(_, node)| *node).filter(|node| self.contains(group, *node)).collect()
+        self.0.iter().filter(|(id, _)| [GroupId::ROOT, group].contains(id)).map(|(_, node)| *node).collect()
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct Branches {
     /// The connected peers that the host has reported.
     peers: BTreeMap<NodeId, Peer>,
     pub(super) discounted: Arc<Discounted>,
+    /// Whether `discounted` lacks a non-validator's latest statement.
+    is_recount_due: bool,
     /// The height above which this ledger is lost. It is kept out of the log's head, which outlives a restore: without
     /// generations, nothing would show that the next ledger is the newer one.
     pub(super) lost: Option<Height>,
@@ -98,6 +100,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let stated = Peer::Stated(branch);
         let Some(peer) = self.branches.peers.get_mut(&from).filter(|peer| **peer != stated) else { return };
         let is_first = !matches!(std::mem::replace(peer, stated), Peer::Stated(_));
+        let cx = self.pipeline.context();
+        let is_validator =
+            cx.members.contains(&from) || cx.directory.validators().iter().any(|it| it.node == from);
+        if !is_first && !is_validator {
+            // A recount visits every peer and shard, so strangers get one per heartbeat.
+            self.branches.is_recount_due = true;
+            return;
+        }
         self.discount();
         self.judge_branch(step.now);
         if is_first {
@@ -107,6 +117,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     /// Runs at each heartbeat, since statements can be lost or reordered.
     pub(super) fn compare_branches(&mut self, step: &mut Step) {
+        if std::mem::take(&mut self.branches.is_recount_due) {
+            self.discount();
+        }
         self.branches.ask(step, false);
         self.judge_branch(step.now);
     }
@@ -190,7 +203,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         bases.get(self.spare_members()).copied()
     }
 
-    /// Gives up a branch that its members have left, and returns to one on which a quorum votes.
+    /// Whether so many members have kept this ledger in a recovery that the others are no quorum. This node then only lags.
+    pub(super) fn is_kept_by_members(&self) -> bool {
+        let keeps = |it: &&Branch| it.keeps(&self.branches.forks, self.pipeline.sealed());
+        self.members_branches().filter(keeps).count() > self.spare_members()
+    }
+
+    /// Gives up a branch that its members have left, and returns to one that they have kept or on which a quorum votes.
     fn judge_branch(&mut self, now: Now) {
         let cx = self.pipeline.context();
         let voters = self.pipeline.voters(now).into_iter().filter_map(|index| cx.members.node(index));
@@ -199,7 +218,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.branches.lost = match heard.count() >= cx.members.deciding_quorum() {
             true => None,
             false => {
-                self.members_left_at().filter(|base| *base < self.pipeline.sealed()).or(self.branches.lost)
+                let earlier = self.branches.lost.filter(|_| !self.is_kept_by_members());
+                self.members_left_at().filter(|base| *base < self.pipeline.sealed()).or(earlier)
             }
         };
     }

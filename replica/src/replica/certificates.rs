@@ -173,6 +173,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let own = self.certificates.entered().or(self.branches.forks.last().copied());
         if self.contradicts(&signed.certificate.recovery)
             && own.is_none_or(|own| self.follows(signed, &own))
+            && !self.is_kept_by_members()
             && self.pipeline.voters(step.now).len() < self.pipeline.context().members.deciding_quorum()
             && self.is_of_other_branch(step, seal)
             && self.is_approved(signed)

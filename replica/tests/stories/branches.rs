@@ -3,7 +3,7 @@
 use crate::cluster::{GROUP, node};
 use crate::hosts::Hosts;
 use crate::recovery::copy;
-use witan_replica::{Event, Message, Source, message::Heartbeat};
+use witan_replica::{Branch, Event, Message, Source, Timer, message::Heartbeat};
 use witan_types::{Action, ChangeKind, EngineKind, GroupId};
 
 const ROOT: GroupId = GroupId::ROOT;
@@ -136,4 +136,43 @@ fn a_ledger_stays_abandoned_until_a_quorum_votes_on_its_branch() {
     assert!(!hosts.serves_blocks(3, GROUP));
     hosts.start(&[2]);
     assert!(hosts.serves_blocks(3, GROUP) && hosts.status(3, ROOT).consensus.is_some());
+}
+
+#[test]
+fn a_lagging_node_catches_up_although_it_has_met_a_restore_of_an_older_backup() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 5);
+    let older = copy(&hosts.machines[0].ledgers);
+    hosts.change(ChangeKind::Operators(hosts.genesis.operators.clone()));
+    hosts.stop(&[4]);
+    hosts.change(ChangeKind::Operators(hosts.genesis.operators.clone()));
+    let newer = copy(&hosts.machines[0].ledgers);
+    hosts.restore(&[0, 1, 2, 3], &older, &[0, 1, 2, 3]);
+    hosts.recover_root(0, 35, &[0, 1, 2, 3]);
+    hosts.stop(&[3]);
+    hosts.restore(RESTORED, &newer, RESTORED);
+    hosts.recover_root(0, 36, RESTORED);
+    hosts.stop(RESTORED);
+    hosts.start(&[3, 4]);
+    hosts.start(&[0]);
+    assert!(hosts.status(4, ROOT).abandoned.is_some(), "one member may lie");
+    hosts.start(&[1, 2]);
+    hosts.assert_follows(4, ROOT);
+    assert!(hosts.status(4, ROOT).is_in_touch && hosts.status(3, ROOT).abandoned.is_some());
+}
+
+#[test]
+fn only_a_validator_causes_a_recount_between_heartbeats() {
+    let mut hosts = recovered(0, 35);
+    hosts.restore(&[4], &Default::default(), &[]);
+    let discounted = |hosts: &Hosts| {
+        let root = hosts.machines[0].host.as_ref().unwrap().group(ROOT).unwrap();
+        [1, 4].map(|peer| root.discounted().contains(ROOT, node(peer)))
+    };
+    for peer in [1, 4] {
+        let message = hosts.verify(peer, 0, ROOT, &Message::Branch(Branch::default()).bytes()).unwrap();
+        hosts.step(0, ROOT, Event::Message(Source::Node(node(peer)), message));
+    }
+    assert_eq!(discounted(&hosts), [true, false]);
+    hosts.step(0, ROOT, Event::Timer(Timer::Heartbeat));
+    assert_eq!(discounted(&hosts), [true, true]);
 }
