@@ -9,6 +9,7 @@ mod contention;
 pub(crate) mod event_loop;
 pub(crate) mod groups;
 pub(crate) mod outbound;
+mod releases;
 pub(crate) mod shared;
 pub(crate) mod signing_records;
 pub(crate) mod submission;

@@ -40,8 +40,10 @@ fn a_refusal_is_not_final_after_another_member_timed_out() {
         config.write_all(b"[mempool]\nmax_per_signer = 1\n").unwrap();
         testnet.network.start("n0").unwrap();
         testnet.ready("n0").await;
-        until("n2 reaches both members", async || require_eq(testnet.client("n2").peers().await?.len(), 2))
-            .await;
+        until("n2 reaches both members", async || {
+            require_eq(testnet.client("n2").status().await?.groups[0].connected_validators, 3)
+        })
+        .await;
         let submit = async |node: &str| {
             let tx = testnet.signed(vec![put(KEY, "v")]);
             let answer = testnet.client(node).submit(&tx, Wait::Accepted, PATIENCE).await;

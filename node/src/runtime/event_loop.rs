@@ -7,6 +7,7 @@ use super::Command;
 use super::adopt::{Adopter, GroupTask};
 use super::groups::{self, OpenGroup};
 use super::outbound::Outbound;
+use super::releases::Releases;
 use super::shared::Shared;
 use super::submission;
 use super::timers::Timers;
@@ -15,7 +16,7 @@ use crate::error::NodeError;
 use crate::health::metrics::{self, Meter};
 use crate::health::traces::BlockObserver;
 use crate::maintenance::is_marked_abandoned;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -38,10 +39,6 @@ const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// The maximum sleep, which bounds the interval between liveness heartbeats.
 const MAX_SLEEP: Duration = Duration::from_millis(500);
-/// The maximum sleep while a peer has yet to identify itself.
-const IDENTIFY_INTERVAL: Duration = Duration::from_millis(10);
-/// The time after which such a peer is taken for an old release.
-const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The event loop's state and output handles.
 pub(crate) struct EventLoop {
@@ -62,10 +59,7 @@ pub(crate) struct EventLoop {
     envelopes: VecDeque<(GroupId, Arc<Envelope>)>,
     /// The connected peers, for a replica that opens later.
     peers: BTreeSet<NodeId>,
-    /// Those whose release the root group has not been told, and since when.
-    unidentified: BTreeMap<NodeId, Instant>,
-    /// When their releases were last looked up.
-    identified: Instant,
+    releases: Releases,
     /// The groups whose ledger is being replaced.
     closed: BTreeSet<GroupId>,
     /// The shutdown deadline, once a stop is requested.
@@ -103,8 +97,7 @@ impl EventLoop {
             measured: Duration::ZERO,
             envelopes: VecDeque::new(),
             peers: BTreeSet::new(),
-            unidentified: BTreeMap::new(),
-            identified: Instant::now(),
+            releases: Releases::default(),
             closed: BTreeSet::new(),
             deadline: None,
             adopter: None,
@@ -192,21 +185,16 @@ impl EventLoop {
 
     /// Keeps a peer from counting until its release, and so its branch, is known.
     fn await_release(&mut self, node: NodeId) {
-        self.unidentified.insert(node, Instant::now());
+        self.releases.insert(self.started.elapsed(), node);
         self.step(GroupId::ROOT, Event::PeerProtocol(node, None));
     }
 
     fn report_releases(&mut self) {
-        if self.unidentified.is_empty() || self.identified.elapsed() < IDENTIFY_INTERVAL {
-            return;
-        }
-        self.identified = Instant::now();
-        for peer in self.outbound.network().peers() {
-            let Some(since) = self.unidentified.get(&peer.node) else { continue };
-            let assumed = (since.elapsed() >= IDENTIFY_TIMEOUT).then_some(witan_types::FIRST_PROTOCOL);
-            if let Some(protocol) = peer.protocol.or(assumed) {
-                self.unidentified.remove(&peer.node);
-                self.step(GroupId::ROOT, Event::PeerProtocol(peer.node, Some(protocol)));
+        let now = self.started.elapsed();
+        if self.releases.is_due(now) {
+            let peers = self.outbound.network().peers().into_iter().map(|peer| (peer.node, peer.protocol));
+            for (node, protocol) in self.releases.poll(now, peers) {
+                self.step(GroupId::ROOT, Event::PeerProtocol(node, Some(protocol)));
             }
         }
     }
@@ -239,7 +227,7 @@ impl EventLoop {
     /// Runs one iteration: queued events, timers, local envelopes, then status publication.
     fn iterate(&mut self, commands: &Receiver<Command>) -> ControlFlow<Result<(), StorageError>> {
         let left = self.deadline.map_or(MAX_SLEEP, |end| end.saturating_duration_since(Instant::now()));
-        let idle = if self.unidentified.is_empty() { MAX_SLEEP } else { IDENTIFY_INTERVAL };
+        let idle = MAX_SLEEP.min(self.releases.interval());
         let longest = if self.envelopes.is_empty() { idle } else { Duration::ZERO };
         let sleep = self.timers.until_next(self.started.elapsed()).min(longest).min(left);
         match commands.recv_timeout(sleep) {
@@ -318,7 +306,7 @@ impl EventLoop {
             }
             Command::PeerDown(node) => {
                 self.peers.remove(&node);
-                self.unidentified.remove(&node);
+                self.releases.remove(&node);
                 host.step_all(now, || Event::PeerDown(node));
             }
             Command::Step(group, event) => host.step(now, group, *event),
