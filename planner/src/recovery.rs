@@ -148,6 +148,8 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
         return Err(Refusal::RootStalled);
     } else if is_shard && root.is_changing() {
         return Ok(root_is_changing());
+    } else if let Some(host) = group.uncounted_voter() {
+        return Ok(Step::Wait(format!("{} has not reached the root group's recovery", host.report.name)));
     }
     // An upgrade cannot be undone, so it follows the checks.
     let plan = plan(group, request, shared)?;
