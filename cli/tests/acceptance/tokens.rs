@@ -3,7 +3,7 @@
 use crate::command::{Said, finish, run, text, witan};
 use crate::network::{DEADLINE, Testnet, put, tell_story};
 use crate::slots::Slot;
-use crate::wait::{satisfying, until};
+use crate::wait::{require_eq, satisfying, until};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -145,6 +145,21 @@ fn a_check_whose_token_is_revoked_fails_with_that_cause() {
         let options = check::Options { write: false, ..check::Options::default() };
         let error = check::run(&subject, &options, &mut revoke).await.unwrap_err().to_string();
         assert!(error.starts_with("n0: the token was refused during the check"), "{error}");
+    });
+}
+
+#[test]
+fn a_fault_whose_token_is_revoked_gets_no_verdict() {
+    on_one_node(async |testnet| {
+        let home = &testnet.network.node("n0").unwrap().home;
+        let added = run(&["token", "add", "shop", "--home", text(home)]).await;
+        std::fs::write(testnet.path("shop.token"), &added.stdout).unwrap();
+        let fault = command(testnet, "testnet fault kill n0 --for 5s").spawn().unwrap();
+        until("n0 is killed", async || require_eq(testnet.network.is_running("n0"), false)).await;
+        token(home, &["revoke", "shop"]).await.json();
+        let said = finish(fault).await;
+        assert!(said.code == Some(1) && said.stdout.is_empty(), "{said:?}");
+        assert!(said.stderr.contains("bearer token"), "{said:?}");
     });
 }
 

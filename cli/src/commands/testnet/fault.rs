@@ -95,7 +95,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         What::Heal { id: None } => {
             absent::settle(&mut stage, None, context.output).await?;
             let verdict = rehearse::heal(&mut stage, &mut teller(context)).await.map_err(failed)?;
-            finish(&verdict, context)
+            finish(&verdict, context).await
         }
         What::List => {
             context.output.result(&stage.staged(), || list(stage.staged()));
@@ -137,7 +137,7 @@ async fn break_it(
             }
         };
         if let Some(verdict) = rehearsed {
-            return finish(&verdict.map_err(failed)?, context);
+            return finish(&verdict.map_err(failed)?, context).await;
         }
         // Beside it stands what other commands staged meanwhile.
         let is_own = |staged: &&Staged| staged.fault == *fault && !before.contains(&staged.id);
@@ -200,9 +200,13 @@ fn teller(context: &Context) -> impl FnMut(&str) + Send + use<> {
     }
 }
 
-fn finish(verdict: &Verdict, context: &Context) -> Result<(), CliError> {
+async fn finish(verdict: &Verdict, context: &Context) -> Result<(), CliError> {
     if context.output.stderr_is_terminal() {
         context.output.note("");
+    }
+    // A token that was revoked meanwhile has hidden the nodes' progress. A fork that was seen still counts.
+    if !matches!(verdict.outcome, Outcome::Safety) {
+        access::network(Need::Read, context).await?;
     }
     context.output.result(verdict, || verdict.to_string());
     match verdict.outcome {
