@@ -152,3 +152,17 @@ fn a_block_that_is_sealed_after_the_plan_is_reported_and_withheld_until_another_
         testnet.reads("n0", "key", "late").await;
     });
 }
+
+#[test]
+fn heartbeats_from_before_the_command_are_no_evidence_of_a_quorum() {
+    let slot = Slot::take();
+    let spec = Spec { validators: 2, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let line = format!("chain recover --force --dry-run --rpc {}", testnet.client("n0").url());
+        let (all, one) = (format!("{line} --all"), format!("{line} --group 0"));
+        json(testnet, "testnet fault pause n1").await;
+        let (all, one) = tokio::join!(json(testnet, &all), json(testnet, &one));
+        assert_eq!([&all["status"], &one["status"]], ["planned"; 2]);
+        json(testnet, "testnet fault resume n1").await;
+    });
+}

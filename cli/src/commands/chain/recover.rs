@@ -107,6 +107,9 @@ impl Session<'_> {
         loop {
             let survey = self.survey().await?;
             let step = witan_planner::recover_group(&survey.reports, group, &survey.request);
+            if matches!(step, Err(Refusal::HasQuorum { .. })) && !self.confirm_quorums(&survey).await {
+                continue;
+            }
             // A local network of an older release cannot start a generation, but can take an earlier version.
             if let Err(Refusal::NeedsUpgrade { needed, .. }) = step
                 && needed < GENERATIONS_PROTOCOL

@@ -42,6 +42,9 @@ pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
             session.pause(&mut waiting, &reason).await?;
             continue;
         } else if step == Step::Done {
+            if !has_recovered_all(&steps, &survey) && !session.confirm_quorums(&survey).await {
+                continue;
+            }
             break (if steps.is_empty() { Status::Unchanged } else { Status::InForce }, survey);
         }
         let Some(report) = take(session, &survey, step).await? else { continue };
@@ -62,6 +65,13 @@ pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
     let outcome = Outcome { status, steps, remaining: stalled_groups(&survey.reports) };
     session.context.output.result(&outcome, || outcome.describe(session));
     Ok(())
+}
+
+/// Whether every group has formed its quorum during this run.
+fn has_recovered_all(signed: &[Report], survey: &Survey) -> bool {
+    let recovered: Vec<GroupId> =
+        signed.iter().filter_map(|it| Some(it.plan.action.recovery()?.0.group)).collect();
+    survey.best.view.groups.iter().all(|it| recovered.contains(&it.group))
 }
 
 /// Why a step must not be taken now, after those that this run has `signed`.

@@ -12,8 +12,12 @@ use witan_types::{Action, GroupId};
 const SETTLING_TIME: Duration = Duration::from_secs(5);
 /// The wait for the survivors' last seals, from the start of the command.
 const SEALING_TIME: Duration = Duration::from_secs(3);
+/// The time for which reports can count a lost peer: 4 s without a heartbeat, and then the heartbeat that tells a follower.
+const DETECTION_TIME: Duration = Duration::from_secs(6);
 
 pub(super) struct Survey {
+    /// The time from the start of the command to the requests.
+    asked_after: Duration,
     /// The node with the newest configuration.
     pub(super) best: Node,
     others: Vec<Node>,
@@ -59,7 +63,14 @@ impl Session<'_> {
         Ok(survey)
     }
 
+    /// Whether a survey's quorums rest on heartbeats since the start of the command. If not, waits until the next one's do.
+    pub(super) async fn confirm_quorums(&self, survey: &Survey) -> bool {
+        tokio::time::sleep(DETECTION_TIME.saturating_sub(self.started.elapsed())).await;
+        survey.asked_after >= DETECTION_TIME
+    }
+
     async fn ask(&self) -> Result<Survey, CliError> {
+        let asked_after = self.started.elapsed();
         let (best, others) = self.nodes.best_and_others(self.context).await?;
         let reports = others.iter().chain([&best]).map(Node::report).collect::<Result<Vec<_>, _>>()?;
         let silent = self.nodes.names().filter(|name| reports.iter().all(|report| report.name != **name));
@@ -70,6 +81,6 @@ impl Session<'_> {
             upgrade: self.request.upgrade || (self.signs_for_all() && is_upgradable),
             ..self.request.clone()
         };
-        Ok(Survey { best, others, reports, request })
+        Ok(Survey { asked_after, best, others, reports, request })
     }
 }
