@@ -41,8 +41,8 @@ fn a_removed_validator_gets_no_data_until_it_is_listed_as_a_follower() {
             json(testnet, &format!("{allow} --from {operator} --rpc {rpc}")).await;
         }
         testnet.reads("n0", "secret", "later").await;
-        for validators in [1, 2] {
-            json(testnet, &format!("testnet up -d -n {validators}")).await;
+        for options in ["-n 2 -s 1", "-n 1 -s 1", "-n 1 -s 2"] {
+            json(testnet, &format!("testnet up -d {options}")).await;
         }
         assert!(refusal(testnet, "testnet up -d -n 3").await.contains("already exists"));
     });

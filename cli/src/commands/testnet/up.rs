@@ -10,7 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use witan_node::config::Setting as _;
 use witan_testnet::faults::stage::{self, Stage};
 use witan_testnet::faults::{Fault, Line};
-use witan_testnet::local::{Description, GroupEntry, Network, Spec};
+use witan_testnet::local::{GroupEntry, Layout, Network, Spec};
 use witan_types::genesis::UnknownEngine;
 use witan_types::{EngineKind, GroupId};
 
@@ -159,11 +159,11 @@ impl Args {
         given.into_iter().filter(|(_, given)| *given).map(|(option, _)| option).collect()
     }
 
-    /// Refuses options that describe the network neither as it is nor as it was created.
+    /// Refuses options that describe the network neither as it is nor as it once was.
     fn require_match(&self, network: &Network, name: &str) -> Result<(), CliError> {
-        let fits = |it: Description| self.unknown_member(&it).is_none() && self.contradictions(&it).is_none();
-        let current = network.description();
-        if at_genesis(network).is_some_and(fits) {
+        let fits = |it: &Layout| self.unknown_member(it).is_none() && self.contradictions(it).is_none();
+        let (current, earlier) = (&network.description().layout(), &network.description().earlier_layouts);
+        if at_genesis(network).iter().chain(earlier).any(fits) {
             Ok(())
         } else if let Some(unknown) = self.unknown_member(current) {
             Err(CliError::Usage(unknown))
@@ -177,8 +177,8 @@ impl Args {
     }
 
     /// What the existing network can't become.
-    fn contradictions(&self, description: &Description) -> Option<String> {
-        let validators = description.nodes.iter().filter(|node| node.validator).count();
+    fn contradictions(&self, layout: &Layout) -> Option<String> {
+        let validators = layout.validators;
         let wanted = |group: GroupId| {
             let named = self.group_engines.iter().rev().find(|(named, _)| *named == group);
             named
@@ -187,27 +187,27 @@ impl Args {
         };
         let wrong_size = self.nodes.is_some_and(|nodes| nodes != validators);
         let other = |group: &GroupEntry| wanted(GroupId(group.id)).is_some_and(|it| it != group.engine);
-        let wrong_engine = description.groups.iter().any(other);
-        let engines: BTreeSet<EngineKind> = description.groups.iter().map(|group| group.engine).collect();
+        let wrong_engine = layout.groups.iter().any(other);
+        let engines: BTreeSet<EngineKind> = layout.groups.iter().map(|group| group.engine).collect();
         let engines: Vec<String> = engines.into_iter().map(|engine| engine.to_string()).collect();
         let engine = engines.join(", ");
-        let shards = description.groups.len().saturating_sub(1);
+        let shards = layout.groups.len().saturating_sub(1);
         let wrong_shards = self.shards.is_some_and(|wanted| usize::try_from(wanted) != Ok(shards));
         let names = |places: &[u16]| places.iter().map(|place| format!("n{place}")).collect::<Vec<_>>();
         let wrong_members = self.group_nodes.iter().any(|(group, places)| {
-            let entry = description.groups.iter().find(|entry| entry.id == group.0);
+            let entry = layout.groups.iter().find(|entry| entry.id == group.0);
             entry.is_none_or(|entry| entry.validators != names(places))
         });
         let groups = if shards == 1 { String::new() } else { format!(" in {shards} groups") };
-        let members = if wrong_members { self.members(description) } else { String::new() };
+        let members = if wrong_members { self.members(layout) } else { String::new() };
         (wrong_size || wrong_engine || wrong_shards || wrong_members)
             .then(|| format!("{validators} validators running {engine}{groups}{members}"))
     }
 
     /// Who is in the groups whose members are given, as the existing network has them.
-    fn members(&self, description: &Description) -> String {
+    fn members(&self, layout: &Layout) -> String {
         let told = |(group, _): &(GroupId, Vec<u16>)| {
-            let entry = description.groups.iter().find(|entry| entry.id == group.0);
+            let entry = layout.groups.iter().find(|entry| entry.id == group.0);
             let Some(entry) = entry else { return format!(", and has no group {group}") };
             format!(", and group {group} consists of {}", entry.validators.join("+"))
         };
@@ -215,9 +215,8 @@ impl Args {
     }
 
     /// What is wrong with members that no network of this size has.
-    fn unknown_member(&self, description: &Description) -> Option<String> {
-        let existing = description.nodes.iter().filter(|node| node.validator).count();
-        let count = self.nodes.unwrap_or(existing);
+    fn unknown_member(&self, layout: &Layout) -> Option<String> {
+        let count = self.nodes.unwrap_or(layout.validators);
         let is_unknown = |place: &&u16| usize::from(**place) >= count;
         let mut unknown = self.group_nodes.iter().filter_map(|(group, places)| {
             let place = places.iter().find(is_unknown)?;
@@ -230,20 +229,16 @@ impl Args {
     }
 }
 
-/// A network's description with the validators and groups of its genesis.
-fn at_genesis(network: &Network) -> Option<Description> {
-    let (genesis, mut description) = (network.genesis().ok()?, network.description().clone());
-    for node in &mut description.nodes {
-        node.validator = genesis.validators.iter().any(|it| it.name == node.name);
-    }
+/// The layout with which a network was created.
+fn at_genesis(network: &Network) -> Option<Layout> {
+    let genesis = network.genesis().ok()?;
     let entries = genesis.groups.iter().map(|group| GroupEntry {
         id: group.id.0,
         engine: group.engine,
         faults: group.engine.faults(),
         validators: genesis.members(group.id).into_iter().map(|it| it.name.clone()).collect(),
     });
-    description.groups = entries.collect();
-    Some(description)
+    Some(Layout { validators: genesis.validators.len(), groups: entries.collect() })
 }
 
 /// Brings the network up.
@@ -373,8 +368,8 @@ mod tests {
         let told = |line: &str| {
             let args = Line::try_parse_from(line.split(' ')).unwrap().args;
             (
-                args.contradictions(network.description()).unwrap_or_default(),
-                args.unknown_member(network.description()),
+                args.contradictions(&network.description().layout()).unwrap_or_default(),
+                args.unknown_member(&network.description().layout()),
             )
         };
         let (exists, unknown) = told("up --group-nodes 1=n0+n1");

@@ -34,6 +34,18 @@ pub struct Description {
     /// The second processes of validators under a twin fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub twins: Vec<NodeEntry>,
+    /// The latest layouts that changes have replaced, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_layouts: Vec<Layout>,
+}
+
+/// The part of a description that governance changes, and with which `testnet up` compares its options.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Layout {
+    /// The number of validators.
+    pub validators: usize,
+    /// All groups, in order.
+    pub groups: Vec<GroupEntry>,
 }
 
 /// A node's identity, addresses and process.
@@ -117,6 +129,14 @@ pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
 }
 
 impl Description {
+    /// The current layout.
+    pub fn layout(&self) -> Layout {
+        Layout {
+            validators: self.nodes.iter().filter(|node| node.validator).count(),
+            groups: self.groups.clone(),
+        }
+    }
+
     /// Returns the name of the member at an index of a group's first committee.
     pub fn member(&self, group: GroupId, index: ValidatorIndex) -> Option<&str> {
         let group = self.groups.iter().find(|entry| entry.id == group.0)?;

@@ -379,6 +379,7 @@ fn describe(spec: &Spec, genesis: &Genesis, accounts: &[SecretKey]) -> Descripti
         accounts: accounts.iter().map(account).collect(),
         groups: genesis.groups.iter().map(group).collect(),
         twins: Vec::new(),
+        earlier_layouts: Vec::new(),
     }
 }
 

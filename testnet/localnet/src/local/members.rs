@@ -7,6 +7,8 @@ use std::path::Path;
 use witan_rpc::MembershipView;
 use witan_types::{NodeId, SecretKey};
 
+const MAX_EARLIER_LAYOUTS: usize = 64;
+
 impl Network {
     /// Creates a node with a validator key and returns its name. It votes once operators have added it.
     ///
@@ -34,10 +36,17 @@ impl Network {
                 faults: group.engine.faults(),
                 validators: group.members.clone(),
             };
+            let before = description.layout();
             description.groups = view.groups.iter().map(entry).collect();
             for node in &mut description.nodes {
                 node.validator =
                     view.validators.iter().any(|it| it.validator.node.to_string() == node.node_id);
+            }
+            if before != description.layout() {
+                let earlier = &mut description.earlier_layouts;
+                earlier.retain(|it| *it != before);
+                earlier.push(before);
+                earlier.drain(..earlier.len().saturating_sub(MAX_EARLIER_LAYOUTS));
             }
             Ok(())
         })

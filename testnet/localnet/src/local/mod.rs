@@ -26,7 +26,7 @@ mod process;
 mod ready;
 mod twin;
 
-pub use description::{AccountEntry, Description, GroupEntry, NodeEntry};
+pub use description::{AccountEntry, Description, GroupEntry, Layout, NodeEntry};
 pub(crate) use description::{read_json, write_json};
 pub use error::LocalError;
 pub(crate) use generate::parameters;
