@@ -32,9 +32,11 @@ use crate::slots::SLOTS;
 use crate::tree::{SlotMarker, SlotState, Tree};
 use crate::value::{Entry, Receipt};
 use borsh::{BorshDeserialize, BorshSerialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use witan_types::codec::bounded;
-use witan_types::{ChainId, Epoch, GroupId, Header, Height, Key, Scheme, SealedBlock, SealedHeader, Wire};
+use witan_types::{
+    BlockId, ChainId, Epoch, GroupId, Header, Height, Key, Scheme, SealedBlock, SealedHeader, Wire,
+};
 
 /// The number of blocks below its tip for which a store can reproduce the whole state, reserved keys included.
 pub const STATE_WINDOW: u64 = 256;
@@ -148,6 +150,8 @@ pub struct Rules {
     chain: ChainId,
     group: GroupId,
     epochs: BTreeMap<Epoch, EpochRecord>,
+    /// Blocks that are on the chain even if they lie above their epoch's end on record.
+    kept: BTreeSet<BlockId>,
     scheme: Scheme,
     tx_lifetime_ms: u64,
     /// Those of genesis, which hold until the state has a record of others.
@@ -164,15 +168,18 @@ impl Rules {
         // An epoch's record stays open until the recovery that ends it has a block.
         let bounded_epoch = |record: &EpochRecord| {
             let cut = || directory.cut_by(group, record.epoch).map(|it| (it.height, it.block_id));
-            (
-                record.epoch,
-                EpochRecord { closed: directory.epoch_end(record, |_| None).or_else(cut), ..record.clone() },
-            )
+            let closed = directory.earliest_end(group, record.epoch).or(record.closed).or_else(cut);
+            (record.epoch, EpochRecord { closed, ..record.clone() })
         };
         Some(Rules {
             chain: directory.chain(),
             group,
             epochs: directory.epochs(group).map(bounded_epoch).collect(),
+            kept: if group == GroupId::ROOT {
+                BTreeSet::new()
+            } else {
+                directory.kept_bases(group).collect()
+            },
             scheme,
             tx_lifetime_ms,
             markers: markers.collect(),
@@ -202,7 +209,9 @@ impl Rules {
     /// If it is another group's, or the seal is invalid.
     pub fn verify_seal(&self, sealed: &SealedHeader) -> Result<(), SnapshotError> {
         let Header { epoch, height, .. } = sealed.header;
-        if self.epochs.get(&epoch).and_then(|it| it.closed).is_some_and(|(last, _)| height > last) {
+        if self.epochs.get(&epoch).and_then(|it| it.closed).is_some_and(|(last, _)| height > last)
+            && !self.kept.contains(&sealed.header.id())
+        {
             return Err(SnapshotError::Foreign(height));
         }
         self.verify_ancestor(sealed)

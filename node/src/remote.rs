@@ -36,7 +36,8 @@ use witan_replica::Admission;
 use witan_rpc::{NotReady, RpcError};
 use witan_types::action::MOVES_PROTOCOL;
 use witan_types::{
-    BlockId, Epoch, FaultModel, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _,
+    BlockId, Epoch, FaultModel, Genesis, GroupId, Header, Height, IdentifiedTransaction, Key, NodeId, TxId,
+    Wire as _,
 };
 
 /// The timeout before trying the next member.
@@ -84,6 +85,8 @@ pub(crate) struct RemoteRead {
 pub(crate) enum RemoteStatus {
     /// No member responded.
     Unheard,
+    /// A member has a receipt from a block of which only a host can tell whether a recovery kept it.
+    Unprovable,
     /// Members responded, but none knows the transaction.
     Unknown,
     /// A member has admitted it, or it is in the outbox.
@@ -390,7 +393,7 @@ impl RemoteGroups {
     pub(crate) async fn standing(&self, group: GroupId, id: TxId) -> RemoteStatus {
         let is_kept = self.keeps(&id).is_some();
         let known = if is_kept { RemoteStatus::Accepted } else { RemoteStatus::Unheard };
-        let (mut best, mut expired, mut heard) = (known, 0, 0);
+        let (mut best, mut expired, mut heard, mut is_unprovable) = (known, 0, 0, false);
         for node in self.in_turn(group) {
             if heard >= self.enough(group) {
                 break;
@@ -407,8 +410,7 @@ impl RemoteGroups {
                 TxStatus::Pending { since, mut participants } => {
                     participants.sort_unstable();
                     participants.dedup();
-                    best = RemoteStatus::Pending(since, participants);
-                    break;
+                    return RemoteStatus::Pending(since, participants);
                 }
                 TxStatus::Expired => {
                     expired += usize::from(self.can_witness_expiry(node));
@@ -423,16 +425,23 @@ impl RemoteGroups {
                     lock(&self.kept).end(&id);
                     return RemoteStatus::Ended(proved);
                 }
-                TxStatus::Ended(_) => {}
+                TxStatus::Ended(proved) => is_unprovable |= self.is_in_doubt(&proved.header.header),
             }
         }
-        best
+        if is_unprovable && heard < self.enough(group) { RemoteStatus::Unprovable } else { best }
+    }
+
+    /// Whether the records leave open if a recovery kept a block. A member that serves it may be honest.
+    fn is_in_doubt(&self, header: &Header) -> bool {
+        self.topology.directory.get().in_doubt_above(header).is_some()
     }
 
     /// Verifies that a receipt belongs to the transaction and to a sealed block of the group. If not, reports the
     /// member for forgery.
     fn proves(&self, node: NodeId, group: GroupId, id: &TxId, proved: &PortableReceipt) -> bool {
-        if self.topology.directory.get().is_dropped(&proved.header.seal.outcome) {
+        if self.topology.directory.get().is_dropped(&proved.header.seal.outcome)
+            || self.is_in_doubt(&proved.header.header)
+        {
             return false;
         }
         let header = &proved.header.header;
@@ -441,8 +450,7 @@ impl RemoteGroups {
             && self.verifier().verify_receipt(proved).is_ok();
         if proves {
             self.is_sealed(group, header.height);
-        } else if self.topology.directory.get().effective_recovery(group, header.epoch, |_| None).is_none() {
-            // Otherwise the verifier may know too early an end of the epoch, and the member may be honest.
+        } else {
             self.report_forgery(node, group, [header.epoch]);
         }
         proves
@@ -549,6 +557,8 @@ impl RemoteGroups {
             let directory = self.topology.directory.get();
             if proofs.iter().any(|proof| directory.is_dropped(&proof.header.seal.outcome)) {
                 return Err(None);
+            } else if proofs.iter().any(|proof| self.is_in_doubt(&proof.header.header)) {
+                return Err(at.map(|_| self.not_hosted(group)));
             }
             let Some((height, block_id)) = self.proven(group, left, at, &proofs) else {
                 self.report_forgery(node, group, proofs.iter().map(|proof| proof.header.header.epoch));

@@ -189,7 +189,7 @@ methods! {
         epoch "epoch": Option<Height>,
         /// Whether to include a proof for offline verification.
         prove "prove": Option<bool>,
-    } -> view::EpochView, "chain, group, epoch, engine, faults, maxFaulty, quorum, members, closed, lastHeight, lastBlockId, hash, record, at (the root group's block), and proof if requested; otherwise retiredEpochs for the root group, and drained for a retired shard.",
+    } -> view::EpochView, "chain, group, epoch, engine, faults, maxFaulty, quorum, members, closed, lastHeight, lastBlockId, hash, record, at (the root group's block), and proof if requested; otherwise retiredEpochs for the root group, and drained for a retired shard. endUnconfirmed marks a last block that a replaced recovery may have changed.",
         {"group": 1};
 
     /// Returns the steps that lead from an epoch of the root group to later ones. A verifier that is more than 128

@@ -67,6 +67,35 @@ impl Directory {
         (!self.recoveries.contains_key(&(group, next.epoch))).then_some(true)
     }
 
+    /// The recoveries that follow a shard's epoch in a row, if the first two have no generation.
+    fn series_after(&self, id: GroupId, epoch: Epoch) -> Option<Vec<&Recovered>> {
+        let later = self.epochs_from(id, Epoch(epoch.0.checked_add(1)?));
+        let series: Vec<&Recovered> = later.map_while(|it| self.recoveries.get(&(id, it.epoch))).collect();
+        (id != GroupId::ROOT && series.get(1)?.generation == 0).then_some(series)
+    }
+
+    /// The lowest block at which an epoch can have ended, if its record [may be wrong](Directory::effective_recovery).
+    pub fn earliest_end(&self, id: GroupId, epoch: Epoch) -> Option<(Height, BlockId)> {
+        let series = self.series_after(id, epoch)?;
+        let base = |it: &&Recovered| (it.recovery().height, it.recovery().block_id);
+        // Any other end was reported by the shard itself.
+        self.epoch(id, epoch)?.record.closed.filter(|stated| Some(*stated) == series.first().map(base))?;
+        series.iter().rev().map(base).min_by_key(|(height, _)| *height)
+    }
+
+    /// The [earliest end](Directory::earliest_end) of a block's epoch, if the block is above it. Its seal then does not show
+    /// that it was kept.
+    pub fn in_doubt_above(&self, header: &Header) -> Option<Height> {
+        self.earliest_end(header.group, header.epoch).map(|(end, _)| end).filter(|end| header.height > *end)
+    }
+
+    /// The bases of a group's recoveries that no other recovery can have replaced.
+    pub fn kept_bases(&self, id: GroupId) -> impl Iterator<Item = BlockId> {
+        let before =
+            self.recovered_after(id, Epoch(0)).map(|it| Epoch(it.recovery().epoch.0.saturating_sub(1)));
+        before.filter_map(move |epoch| self.cut_by(id, epoch)).map(|it| it.block_id)
+    }
+
     /// The recovery from which a shard's chain continues after `epoch`, if several without a generation follow it in a row.
     /// The epoch's record then states the first one's base as its end, even if that recovery was replaced.
     ///
@@ -78,11 +107,7 @@ impl Directory {
         epoch: Epoch,
         base_epoch: impl Fn(&Recovery) -> Option<Epoch>,
     ) -> Option<Result<&Recovery, &Recovery>> {
-        let later = self.epochs_from(id, Epoch(epoch.0.checked_add(1)?));
-        let series: Vec<&Recovered> = later.map_while(|it| self.recoveries.get(&(id, it.epoch))).collect();
-        if id == GroupId::ROOT || series.get(1)?.generation > 0 {
-            return None;
-        }
+        let series = self.series_after(id, epoch)?;
         let mut effective = series.last()?.recovery();
         for earlier in series.iter().rev().map(|it| it.recovery()) {
             if earlier.height < effective.height {
@@ -96,17 +121,18 @@ impl Directory {
         Some(Ok(effective))
     }
 
-    /// The last block of a closed epoch: the base of its [effective recovery](Directory::effective_recovery) if that is
-    /// known, and otherwise the one on record.
+    /// The last block of a closed epoch: the base of its [effective recovery](Directory::effective_recovery), if it has
+    /// one. `None` if the epoch is open, or if `base_epoch` knows too little.
     pub fn epoch_end(
         &self,
         record: &EpochRecord,
         base_epoch: impl Fn(&Recovery) -> Option<Epoch>,
     ) -> Option<(Height, BlockId)> {
-        record.closed.map(|stated| match self.effective_recovery(record.group, record.epoch, base_epoch) {
-            Some(Ok(recovery)) => (recovery.height, recovery.block_id),
-            _ => stated,
-        })
+        if record.closed.is_none() || self.earliest_end(record.group, record.epoch).is_none() {
+            return record.closed;
+        }
+        let recovery = self.effective_recovery(record.group, record.epoch, base_epoch)?.ok()?;
+        Some((recovery.height, recovery.block_id))
     }
 
     /// The recovery after whose base no block of this epoch counts.

@@ -37,5 +37,6 @@ pub fn epoch_view(
         proof,
         retired_epochs: None,
         drained: false,
+        end_unconfirmed: false,
     }
 }

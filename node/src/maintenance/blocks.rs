@@ -8,9 +8,9 @@ use std::fs::File;
 use std::io::Write as _;
 use std::ops::RangeInclusive;
 use std::path::Path;
-use witan_ledger::Store as _;
 use witan_ledger::export::Segment;
 use witan_ledger::records::Record;
+use witan_ledger::{Directory, Store};
 use witan_storage::require_space;
 use witan_types::{GroupId, Height};
 
@@ -89,10 +89,89 @@ impl Ledgers {
         {
             return Ok(failures.take().pop().map_or(Ok(none), Err)?);
         }
-        let segment = Segment::collect(&store.snapshot(), heights, self.tx_lifetime_ms);
+        let segment = collect_verifiable(&store.snapshot(), &directory, heights, self.tx_lifetime_ms);
         failures.take().pop().map_or(Ok(()), Err)?;
-        let segment = segment.map_err(|error| refuse(error.to_string()))?;
+        let segment = segment.map_err(refuse)?;
         let last = segment.blocks().next_back().map(|(sealed, _)| sealed.block.header.height);
         Ok((BlocksReport { last }, last.map(|_| segment.to_file()).unwrap_or_default()))
+    }
+}
+
+/// Collects a segment that ends with a block which verifiers know to be kept. It vouches for the others.
+fn collect_verifiable(
+    store: &dyn Store,
+    directory: &Directory,
+    heights: RangeInclusive<Height>,
+    tx_lifetime_ms: u64,
+) -> Result<Segment, String> {
+    let first = *heights.start();
+    let collect =
+        |heights| Segment::collect(store, heights, tx_lifetime_ms).map_err(|error| error.to_string());
+    let segment = collect(heights)?;
+    let Some(last) = segment.blocks().next_back().map(|(sealed, _)| sealed.block.header.clone()) else {
+        return Ok(segment);
+    };
+    match directory
+        .in_doubt_above(&last)
+        .filter(|_| directory.kept_bases(last.group).all(|id| id != last.id()))
+    {
+        None => Ok(segment),
+        // The next segment then has all its room to get past the epoch's real end.
+        Some(end) if first <= end => collect(first..=end),
+        Some(end) => Err(format!(
+            "a file cannot end with block {}: a replaced recovery ended epoch {} at block {end} on record, so its later \
+             blocks are verified only together with the chain that follows. End the range at block {end}, or in a later epoch",
+            last.height, last.epoch
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::maintenance::fixture::{Chains, SHARD};
+    use witan_ledger::snapshot::Rules;
+    use witan_types::{Action, Epoch, Recovery, Scheme};
+
+    /// A shard, and a recovery from each of its last three blocks.
+    fn with_bases() -> (Chains, [Recovery; 3]) {
+        let mut chains = Chains::new(1, 2);
+        let bases = ["a", "b", "c"].map(|value| {
+            chains.put(value);
+            chains.plan(SHARD, 3)
+        });
+        (chains, bases)
+    }
+
+    fn verifies(chains: &Chains, file: &[u8]) -> bool {
+        Segment::from_file(file, &Rules::new(&chains.directory(), SHARD, 0, Scheme::Ed25519).unwrap()).is_ok()
+    }
+
+    #[test]
+    fn no_file_ends_between_the_bases_of_a_replaced_recovery() {
+        let (mut chains, [low, between, high]) = with_bases();
+        chains.approve(Action::recover(low.clone(), 0));
+        chains.approve(Action::recover(Recovery { epoch: Epoch(4), ..high.clone() }, 0));
+        let dir = chains.home();
+        let home = Home::new(dir.path());
+        for (asked, last) in [(between.height, low.height), (high.height, high.height)] {
+            let (report, file) = read_blocks(&home, SHARD, 1..=asked).unwrap();
+            assert_eq!((report.last, verifies(&chains, &file)), (Some(last), true));
+        }
+        let said = read_blocks(&home, SHARD, between.height..=between.height).unwrap_err().to_string();
+        assert!(said.contains("a replaced recovery"), "{said}");
+    }
+
+    #[test]
+    fn a_third_recovery_does_not_revive_the_blocks_that_the_second_discarded() {
+        let (mut chains, [low, lost, other]) = with_bases();
+        let dir = chains.home();
+        let (_, file) = read_blocks(&Home::new(dir.path()), SHARD, 1..=lost.height).unwrap();
+        for (epoch, base, is_kept) in
+            [(3, lost, true), (4, low, false), (5, Recovery { height: 50, ..other }, false)]
+        {
+            chains.approve(Action::recover(Recovery { epoch: Epoch(epoch), ..base }, 0));
+            assert_eq!(verifies(&chains, &file), is_kept, "{epoch}");
+        }
     }
 }

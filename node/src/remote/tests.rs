@@ -2,17 +2,20 @@
 
 use super::message::Stamp;
 use super::*;
+use crate::maintenance::fixture::{Chains, SHARD};
 use std::net::SocketAddr;
 use tokio::runtime::{Builder, Runtime};
 use witan_ledger::absence::{Finding, Search};
+use witan_ledger::records::Record;
 use witan_ledger::{
-    Entry, Participant, Receipt, SLOTS, SentDecision, TransactionOutcome, Tree, Value, Version, first_slots,
+    Entry, EpochRecord, Participant, Receipt, SLOTS, SentDecision, TransactionOutcome, Tree, Value, Version,
+    first_slots,
 };
 use witan_p2p::{NetworkConfig, NetworkEvent, PeerAddress};
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
-    Account, ChainId, EngineKind, Epoch, Hash, Header, Op, Outcome, QuorumSignatures, Seal, SealShare,
-    SealedHeader, SecretKey, Transaction, ValidatorIndex, merkle_list,
+    Account, Action, ChainId, EngineKind, Epoch, Hash, Header, Op, Outcome, QuorumSignatures, Seal,
+    SealShare, SealedHeader, SecretKey, Transaction, ValidatorIndex, merkle_list,
 };
 
 /// The remote group, hosted by the first four validators.
@@ -414,4 +417,31 @@ fn members_on_another_branch_are_neither_counted_nor_asked() {
     }
     topology.set_abandoned(GroupId::ROOT, true);
     assert!(stage.read(None).unwrap_err().to_string().contains("discarded"));
+}
+
+#[test]
+fn a_block_that_a_replaced_recovery_may_have_discarded_is_left_to_the_hosts() {
+    let mut chains = Chains::new(1, 2);
+    chains.approve(Action::recover(chains.plan(SHARD, 3), 0));
+    let mut imposed = chains.directory().imposed(SHARD, Epoch(3)).unwrap();
+    for bases in [&[6, 8][..], &[8, 6, 50]] {
+        let mut directory = Directory::first(&genesis());
+        let mut learn = |record: Record, bytes| {
+            directory.learn(&record.key(), &Entry { value: Value::Record(bytes), ..entry("") })
+        };
+        for (epoch, end) in (1..).map(Epoch).zip(bases.iter().copied().map(Some).chain([None])) {
+            let recovery = &mut imposed.record.certificate.recovery;
+            let closed = end.map(|height| (height, recovery.block_id));
+            let record = EpochRecord { epoch, closed, ..EpochRecord::first(&genesis(), GROUP).unwrap() };
+            learn(Record::Epoch(GROUP, epoch), record.encode());
+            let Some(height) = end else { break };
+            (recovery.group, recovery.epoch, recovery.height) = (GROUP, Epoch(epoch.0 + 1), height);
+            learn(Record::Recovery(GROUP, recovery.epoch), imposed.encode());
+        }
+        let stage = Stage::new([honest; 4]);
+        stage.elsewhere.topology.directory.set(directory);
+        assert!(matches!(stage.standing(), RemoteStatus::Unprovable), "{bases:?}");
+        assert!(matches!(stage.read(Some(7)), Err(RpcError::NotHosted { .. })), "{bases:?}");
+        reads_true(&stage.read(Some(5)).unwrap(), 5);
+    }
 }

@@ -77,9 +77,9 @@ function History({ group, latest }) {
     const stage = (epoch) => (!latest?.starting ? "current" : epoch === latest.epoch ? "starting" : "ending");
     return answers.filter((answer) => !(answer instanceof Error)).map((one) => ({ ...one, stage: stage(one.epoch) }));
   }, (epochs) => (epochs === undefined ? POLL_MS : 0), [group, numbers.join(), latest?.starting, useStore(breaks)]);
-  const lastBlock = ({ stage, lastHeight }) => (lastHeight === null
+  const lastBlock = ({ stage, lastHeight, endUnconfirmed }) => (lastHeight === null
     ? html`<${Badge} kind=${stage === "current" ? "good" : "warn"}>${stage}</${Badge}>`
-    : html`<${BlockRef} group=${group} height=${lastHeight}>${number(lastHeight)}</${BlockRef}>`);
+    : html`<${BlockRef} group=${group} height=${lastHeight}>${number(lastHeight)}</${BlockRef}>${endUnconfirmed && " (unconfirmed)"}`);
   const row = (one) => [html`<span class="num">${number(one.epoch)}</span>`, html`<${Engine} ...${one} />`,
     wrapped(one.members.map(({ name }) => name).join(", ")), lastBlock(one)];
   return html`<${Card} title=${html`<${Group} id=${group} />`} side=${html`<span class="faint">protocol ${latest?.protocol ?? 1}</span>`}>

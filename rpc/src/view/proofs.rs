@@ -219,4 +219,8 @@ pub struct EpochView {
     /// Without `prove`: true if the shard was drained and is retired, so that all its epochs have ended. Otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub drained: bool,
+    /// True if `lastHeight` and `lastBlockId` only repeat the record, and name the base of a recovery that another may have
+    /// replaced. Ask a node that hosts the shard, without `prove`. Otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub end_unconfirmed: bool,
 }

@@ -21,6 +21,10 @@ pub(super) fn describe_block(block: &LightBlockView) -> String {
 
 pub(super) fn describe_epoch(epoch: &EpochView) -> String {
     let until = match epoch.last_height {
+        Some(height) if epoch.end_unconfirmed => format!(
+            "has ended. Its record names block {height}, which a replaced recovery may have changed: ask a node that hosts \
+             the shard, without --prove"
+        ),
         Some(height) => format!("ended with block {height}"),
         None if epoch.drained => "ended when the shard was drained".into(),
         None if epoch.proof.is_some() && epoch.group != GroupId::ROOT => {

@@ -314,11 +314,11 @@ fn a_generation_corrects_the_end_that_a_replaced_recovery_of_an_older_protocol_s
 #[test]
 fn the_end_of_an_epoch_follows_from_the_bases_of_the_older_recoveries_after_it() {
     // Each base has a height, and the number of epochs between the first and its own.
-    for (bases, without_blocks, with_blocks) in [
+    for (bases, earliest, with_blocks) in [
         (&[(10, 0), (8, 0)][..], 8, 8),
         (&[(10, 0), (12, 0)], 10, 12),
         (&[(10, 0), (12, 1)], 10, 10),
-        (&[(10, 0), (8, 0), (50, 2)], 10, 8),
+        (&[(10, 0), (8, 0), (50, 2)], 8, 8),
         (&[(10, 0), (12, 0), (50, 2)], 10, 12),
         (&[(10, 0), (12, 1), (14, 1)], 10, 10),
     ] {
@@ -333,7 +333,8 @@ fn the_end_of_an_epoch_follows_from_the_bases_of_the_older_recoveries_after_it()
         let base_epoch =
             |it: &Recovery| bases.iter().find(|base| base.0 == it.height).map(|base| Epoch(first.0 + base.1));
         let ends =
-            [record.closed, directory.epoch_end(record, |_| None), directory.epoch_end(record, base_epoch)];
-        assert_eq!(ends.map(|it| it.unwrap().0), [10, without_blocks, with_blocks], "{bases:?}");
+            [record.closed, directory.earliest_end(SHARD, first), directory.epoch_end(record, base_epoch)];
+        assert_eq!(ends.map(|it| it.unwrap().0), [10, earliest, with_blocks], "{bases:?}");
+        assert_eq!(directory.epoch_end(record, |_| None).is_some(), bases == [(10, 0), (8, 0)], "{bases:?}");
     }
 }

@@ -72,6 +72,7 @@ impl NodeBackend {
                 RpcError::not_found(format!("seal of block {height} of group {group}")),
             )
         })?;
+        self.require_provable(&header)?;
         Ok(SealedHeader { header, seal })
     }
 
@@ -139,8 +140,9 @@ impl NodeBackend {
             };
             let record = found.ok_or_else(missing)?;
             let mut view = epoch_view(self.chain, &record, at, None);
-            (view.last_height, view.last_block_id) =
-                self.directory().epoch_end(&record, |it| self.base_epoch(it)).unzip();
+            let end = self.epoch_end(&record);
+            (view.last_height, view.last_block_id) = end.or(record.closed).unzip();
+            view.end_unconfirmed = view.closed && end.is_none();
             view.drained = configuration::is_retired(store, group, view.at.height);
             if group == GroupId::ROOT {
                 view.retired_epochs = Some(self.expensive.run(|| Ok(retired_before(store, &view))).await?);
@@ -160,7 +162,9 @@ impl NodeBackend {
         let links = links.into_iter().filter(|link| link.record.epoch <= root_epoch).collect();
         let record_proof = PortableStateProof { header, key, entry: Some(entry), proof };
         let portable = PortableEpoch { links, record: record_proof };
-        Ok(epoch_view(self.chain, &record, at, Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode()))))
+        let view =
+            epoch_view(self.chain, &record, at, Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode())));
+        Ok(EpochView { end_unconfirmed: self.epoch_end(&record) != record.closed, ..view })
     }
 
     /// Proves the current entry under a reserved key; `None` if there is none. Reserved keys have no history, so this
@@ -215,6 +219,7 @@ impl NodeBackend {
         let Some(proved) = proved else {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         };
+        self.require_provable(&proved.header.header)?;
         let mut parts = Vec::with_capacity(participants.len());
         for participant in &participants {
             parts.push(self.prove_part(group, participant).await?);

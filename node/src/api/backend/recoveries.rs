@@ -1,16 +1,31 @@
 //! The effect of recoveries on reads: the generations of each chain, and stored blocks that are no longer part of it.
 
 use super::NodeBackend;
-use witan_ledger::{Directory, Store as _};
+use witan_ledger::{Directory, EpochRecord, Store as _};
 use witan_rpc::server::Lineage;
 use witan_rpc::{Generation, RpcError, TxStatusView};
-use witan_types::{Epoch, GroupId, Height, Recovery};
+use witan_types::{BlockId, Epoch, GroupId, Header, Height, Recovery};
 
 impl NodeBackend {
     /// The epoch of the block that a recovery follows, if this node holds it.
-    pub(super) fn base_epoch(&self, recovery: &Recovery) -> Option<Epoch> {
+    fn base_epoch(&self, recovery: &Recovery) -> Option<Epoch> {
         let outcome = self.stores.get(&recovery.group)?.outcome(recovery.height)?;
         (outcome.block_id == recovery.block_id).then_some(outcome.epoch)
+    }
+
+    /// The last block of a closed epoch, if this node can tell.
+    pub(super) fn epoch_end(&self, record: &EpochRecord) -> Option<(Height, BlockId)> {
+        self.directory().epoch_end(record, |it| self.base_epoch(it))
+    }
+
+    /// Fails for a block that a verifier cannot tell from a discarded one.
+    pub(super) fn require_provable(&self, header: &Header) -> Result<(), RpcError> {
+        let Some(end) = self.directory().in_doubt_above(header) else { return Ok(()) };
+        let Header { group, epoch, height, .. } = header;
+        Err(RpcError::not_found(format!(
+            "proof for block {height} of group {group} (a replaced recovery ended epoch {epoch} at block {end} on record, so \
+             its later blocks can be read and exported, but not proved)"
+        )))
     }
 
     /// Withholds an outcome from a discarded block.

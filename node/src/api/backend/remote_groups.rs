@@ -159,7 +159,10 @@ impl NodeBackend {
                     return Ok((Found::outside_blocks(status), None));
                 }
                 RemoteStatus::Pending(..) => newest = TransactionState::Pending,
-                RemoteStatus::Accepted | RemoteStatus::Unknown | RemoteStatus::Unheard => {}
+                RemoteStatus::Accepted
+                | RemoteStatus::Unknown
+                | RemoteStatus::Unheard
+                | RemoteStatus::Unprovable => {}
             }
         }
         Err(RpcError::WaitTimeout { tx_id: id, status: newest })
@@ -248,6 +251,7 @@ impl NodeBackend {
     pub(super) async fn find_remote(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
         Ok(match self.remote.standing(group, id).await {
             RemoteStatus::Unheard => return Err(self.remote.unreachable(group)),
+            RemoteStatus::Unprovable => return Err(self.remote.not_hosted(group)),
             RemoteStatus::Unknown => None,
             RemoteStatus::Accepted => Some(Found::outside_blocks(accepted(id))),
             RemoteStatus::Expired => {

@@ -86,6 +86,7 @@ impl NodeBackend {
         let proof = proofs.prove(point.height, key).ok_or_else(|| pruned.clone())?;
         require_serving(proof.marker)?;
         let (header, seal) = store.header(point.height).zip(store.seal(point.height)).ok_or(pruned)?;
+        self.require_provable(&header)?;
         let header = SealedHeader { header, seal };
         let portable = PortableStateProof { header, key: key.clone(), entry, proof };
         let mut value = state_value(key, proved_entry(&portable), point);

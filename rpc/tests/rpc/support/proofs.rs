@@ -37,5 +37,6 @@ pub(super) fn epoch(group: GroupId, epoch: Option<Epoch>, at: ReadPoint, prove: 
         proof: prove.then(|| ProofView::of(EPOCH_PROOF_FORMAT, vec![1])),
         retired_epochs: None,
         drained: false,
+        end_unconfirmed: false,
     }
 }

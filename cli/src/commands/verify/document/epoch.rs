@@ -70,12 +70,15 @@ pub(super) fn verify(
 ) -> Result<Proved, String> {
     let portable: PortableEpoch = decode(proof)?;
     let verified = verifier.learn_epoch(&portable).map_err(|error| with_remedy(&error))?;
-    compare(document, &object(&as_shown(&verified, verifier.chain()))?, &["proof"])?;
+    compare(document, &object(&as_shown(&verified, verifier.chain()))?, &["proof", "endUnconfirmed"])?;
     let VerifiedEpoch { at, record } = &verified;
     let committee = record.committee();
     let unless = if record.group == GroupId::ROOT { "" } else { ", unless the shard had been drained" };
     let until = record.closed.map_or(format!("the epoch was still active then{unless}"), |(height, id)| {
-        format!("the epoch ended with block {height} ({id})")
+        let is_flagged = document.contains_key("endUnconfirmed");
+        let caveat =
+            if is_flagged { " on record, but a replaced recovery may have changed that" } else { "" };
+        format!("the epoch ended with block {height} ({id}){caveat}")
     });
     let statement = format!(
         "epoch {} of group {} has the {} members shown, running {} with a quorum of {}, according to the \

@@ -93,6 +93,7 @@ fn epoch_document(record: &EpochRecord, root_epoch: u16, height: Height) -> Valu
         proof: None,
         retired_epochs: None,
         drained: false,
+        end_unconfirmed: false,
     };
     let links = (1..root_epoch).map(link).collect();
     let proved = PortableStateProof { header, proof: tree.prove(&key), key, entry: Some(entry) };
