@@ -164,7 +164,9 @@ impl NodeBackend {
         let portable = PortableEpoch { links, record: record_proof };
         let view =
             epoch_view(self.chain, &record, at, Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode())));
-        Ok(EpochView { end_unconfirmed: self.epoch_end(&record) != record.closed, ..view })
+        // Released verifiers reject unknown fields, so only a record that is known to be wrong gets the flag.
+        let end_unconfirmed = self.epoch_end(&record).is_some_and(|end| Some(end) != record.closed);
+        Ok(EpochView { end_unconfirmed, ..view })
     }
 
     /// Proves the current entry under a reserved key; `None` if there is none. Reserved keys have no history, so this
