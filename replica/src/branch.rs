@@ -47,6 +47,11 @@ impl Branch {
         !self.is_abandoned && latest(self) == latest(own)
     }
 
+    /// Whether this branch states a recovery of a shard that `own` does not.
+    pub(crate) fn has_other_shard_recovery(&self, own: &Branch) -> bool {
+        !self.is_abandoned && self.latest.iter().any(|it| it.0 != GroupId::ROOT && !own.latest.contains(it))
+    }
+
     /// Whether this branch's next recovery after `own` keeps the root block at `height`.
     pub(crate) fn keeps(&self, own: &[Fork], height: Height) -> bool {
         let next = self.forks.strip_prefix(own).and_then(<[Fork]>::first);

@@ -123,7 +123,7 @@ pub enum Event {
     RootSealed(Height),
     /// [`Event::Recover`] for a recovery that may start a generation.
     RecoverSigned(Box<SignedRecovery>),
-    /// Whether the root group's ledger on this node is on an abandoned branch, which hides the shards' recoveries.
+    /// Whether the root group's ledger on this node is abandoned or shut out, which hides the shards' recoveries.
     RootAbandoned(bool),
     /// This node has lost no consensus record since the shard was added, so an empty log means that it never signed.
     NeverSigned,
@@ -140,6 +140,8 @@ pub enum Event {
     Discount(Arc<Discounted>),
     /// For the root group: its ledger was abandoned when this node last ran.
     WasAbandoned,
+    /// For the root group: a shard's ledger was withheld when this node last ran.
+    ShardWasAbandoned,
 }
 
 /// The disks that are nearly full.

@@ -398,7 +398,7 @@ impl<R> Host<R> {
             self.step_shards(now, || Event::Directory(Arc::clone(&directory)));
         }
         if id == GroupId::ROOT {
-            let is_abandoned = self.group(id).is_some_and(|root| root.is_abandoned());
+            let is_abandoned = self.group(id).is_some_and(|root| root.hides_shard_recoveries());
             if std::mem::replace(&mut self.is_root_abandoned, is_abandoned) != is_abandoned {
                 self.step_shards(now, || Event::RootAbandoned(is_abandoned));
             }

@@ -94,7 +94,7 @@ pub struct GroupStatus {
     /// The validator keys that this node holds.
     pub keys: Vec<PublicKey>,
     /// The last block that a recovery kept, if this ledger has sealed blocks that it discarded. It is 0 for the shards of a
-    /// node whose root ledger has some. The replica then neither votes nor serves, and neither may its host.
+    /// node whose root ledger hides their recoveries. The replica then neither votes nor serves, and neither may its host.
     pub abandoned: Option<Height>,
     /// For each group, the sent messages that it has acknowledged in envelopes that wait in the inbox or the consensus log.
     pub waiting_acks: BTreeMap<GroupId, u64>,
@@ -142,6 +142,10 @@ pub trait Group: Send + Debug {
     /// Whether [`GroupStatus::abandoned`] is set.
     fn is_abandoned(&self) -> bool {
         false
+    }
+    /// For the root group: whether this node cannot learn which of its shards' blocks a recovery has discarded.
+    fn hides_shard_recoveries(&self) -> bool {
+        self.is_abandoned()
     }
     /// The peers that count toward no quorum. The root group's replica knows them for all groups, hosted or not.
     fn discounted(&self) -> Arc<Discounted> {
@@ -208,6 +212,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::PeerProtocol(node, protocol) => self.on_peer_protocol(step, node, protocol),
             Event::Discount(discounted) => self.set_discounted(discounted),
             Event::WasAbandoned => self.branches.lost = self.pipeline.abandoned().or(Some(0)),
+            Event::ShardWasAbandoned => self.branches.doubts_shards |= self.is_shut_out(),
             Event::RootSealed(height) => self.views.root_sealed = height,
             Event::RequestFailed(node) => self.pipeline.on_request_failed(step, &node),
             Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
@@ -478,7 +483,8 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     }
 
     fn is_pending(&self, id: &TxId) -> bool {
-        self.pipeline.mempool().contains(id) || self.pipeline.context().ledger.remembers(id)
+        !self.is_abandoned()
+            && (self.pipeline.mempool().contains(id) || self.pipeline.context().ledger.remembers(id))
     }
 
     fn holds_back(&self) -> bool {
@@ -499,6 +505,10 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn is_abandoned(&self) -> bool {
         self.pipeline.abandoned().is_some()
+    }
+
+    fn hides_shard_recoveries(&self) -> bool {
+        self.is_abandoned() || self.branches.doubts_shards
     }
 
     fn discounted(&self) -> Arc<Discounted> {

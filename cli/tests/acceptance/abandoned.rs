@@ -2,8 +2,10 @@
 
 use crate::command::{run, text};
 use crate::epochs::{govern, json, refusal, verify};
-use crate::network::{DEADLINE, Testnet, on_four_validators};
+use crate::network::{DEADLINE, Testnet, on_four_validators, put};
 use crate::wait::{require, until};
+use std::path::Path;
+use witan_rpc::Wait;
 use witan_types::EngineKind;
 
 /// Requires that every kind of plain read answers, with the flag and the warning or with neither.
@@ -21,6 +23,75 @@ async fn assert_flagged(testnet: &Testnet, node: &str, is_flagged: bool) {
     assert_eq!(many.body["result"]["outOfTouch"].as_bool(), is_flagged.then_some(true));
 }
 
+/// Requires that a node names the recovery as its reason to refuse reads, receipts and writes.
+async fn assert_refuses(testnet: &Testnet, node: &str, tx: &serde_json::Value) {
+    let (url, receipt) =
+        (testnet.client(node).url().to_string(), format!("tx status {}", tx.as_str().unwrap()));
+    for line in ["state get key", "state get key --prove", "state get key --strict", &receipt] {
+        let said = refusal(testnet, &format!("{line} --rpc {url}")).await;
+        assert!(said.contains("discarded"), "{line}: {said}");
+    }
+    let write = testnet.signed(vec![put("key", "refused")]);
+    let error = testnet.client(node).submit(&write, Wait::Accepted, DEADLINE).await.unwrap_err();
+    assert!(error.to_string().contains("discarded"), "{error}");
+}
+
+/// Rebuilds n0 to n2 from a snapshot, and recovers the network without n3.
+async fn recover_without_n3(testnet: &mut Testnet, snapshot: &Path) {
+    let names = testnet.names();
+    for name in &names[..3] {
+        let home = testnet.network.node(name).unwrap().home.clone();
+        std::fs::remove_dir_all(home.join("data")).unwrap();
+        run(&["snapshot", "restore", text(snapshot), "--home", text(&home), "--json"]).await.json();
+        testnet.network.start(name).unwrap();
+    }
+    testnet.network.wait_answering(&names[..3], DEADLINE).await.unwrap();
+    govern(testnet, "chain recover --all").await;
+}
+
+#[test]
+fn a_removed_validator_that_lost_only_shard_blocks_withholds_them_until_it_is_admitted() {
+    on_four_validators(EngineKind::Raft, async |testnet: &mut Testnet| {
+        let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
+        let home = testnet.network.node("n3").unwrap().home.clone();
+        let (url, node) = (testnet.client("n3").url().to_string(), testnet.status("n3").await.node_id);
+        govern(testnet, "chain upgrade").await;
+        // Its own snapshot, so that it has no root block that the recovery drops.
+        run(&["snapshot", "create", "--home", text(&home), "--out", text(&file), "--json"]).await.json();
+        let lost = json(testnet, &format!("tx put key lost --wait sealed --rpc {url}")).await;
+        testnet.network.kill_all().await.unwrap();
+        recover_without_n3(testnet, &file).await;
+
+        testnet.network.start("n3").unwrap();
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        until("n3 withholds the shard", async || {
+            let shard = testnet.client("n3").membership().await.unwrap().groups.remove(1).hosted;
+            require(shard.as_ref().is_some_and(|it| it.abandoned), &shard)
+        })
+        .await;
+        assert_refuses(testnet, "n3", &lost["txId"]).await;
+        let report = json(testnet, "chain set-engine --group 1 paxos").await;
+        assert_eq!(report["abandoned"], serde_json::json!(["n3"]));
+
+        // Alone, it has to remember.
+        testnet.network.kill_all().await.unwrap();
+        testnet.network.start("n3").unwrap();
+        testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
+        assert_refuses(testnet, "n3", &lost["txId"]).await;
+
+        names[..3].iter().for_each(|name| testnet.network.start(name).unwrap());
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        until("n0 is ready", async || {
+            let status = testnet.status("n0").await;
+            require(status.ready, &status)
+        })
+        .await;
+        govern(testnet, &format!("chain followers allow {node}")).await;
+        testnet.put("n0", "key", "new").await;
+        testnet.reads("n3", "key", "new").await;
+    });
+}
+
 #[test]
 fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
     // This network is permissioned, and the recovery removes n3 from it.
@@ -28,15 +99,12 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
         let homes: Vec<_> =
             testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
-        let restore = async |at: usize| {
-            run(&["snapshot", "restore", text(&file), "--home", text(&homes[at]), "--json"]).await.json()
-        };
         let [first, last] = ["n0", "n3"].map(|name| testnet.client(name).url().to_string());
         govern(testnet, "chain upgrade").await;
         json(testnet, &format!("tx put key saved --wait sealed --rpc {first}")).await;
         run(&["snapshot", "create", "--home", text(&homes[0]), "--out", text(&file), "--json"]).await.json();
         govern(testnet, "chain set-engine --group 0 pbft").await;
-        json(testnet, &format!("tx put key lost --wait sealed --rpc {last}")).await;
+        let lost = json(testnet, &format!("tx put key lost --wait sealed --rpc {last}")).await;
         testnet.network.kill_all().await.unwrap();
 
         // Alone, n3 cannot know whether the others have been recovered.
@@ -47,14 +115,7 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         verify(testnet, &format!("state get key --prove --rpc {last}")).await;
         testnet.network.kill("n3").await.unwrap();
 
-        for at in 0..3 {
-            std::fs::remove_dir_all(homes[at].join("data")).unwrap();
-            restore(at).await;
-            testnet.network.start(&names[at]).unwrap();
-        }
-        testnet.network.wait_answering(&names[..3], DEADLINE).await.unwrap();
-        govern(testnet, "chain recover --all").await;
-
+        recover_without_n3(testnet, &file).await;
         testnet.network.start("n3").unwrap();
         testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
         until("n3 learns of the recovery", async || {
@@ -62,8 +123,7 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
             require(!status.ready && status.groups.iter().all(|group| group.syncing), &status)
         })
         .await;
-        let said = refusal(testnet, &format!("state get key --rpc {last}")).await;
-        assert!(said.contains("discarded"), "{said}");
+        assert_refuses(testnet, "n3", &lost["txId"]).await;
 
         let report = json(testnet, "chain set-engine --group 1 paxos").await;
         assert_eq!(report["abandoned"], serde_json::json!(["n3"]));
@@ -73,7 +133,7 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         let backup = run(&["snapshot", "create", "--home", text(&homes[3]), "--out", text(&file)]).await;
         assert!(backup.stderr.contains("discarded"), "{}", backup.stderr);
         govern(testnet, &format!("chain followers allow {node}")).await;
-        restore(3).await;
+        run(&["snapshot", "restore", text(&file), "--home", text(&homes[3]), "--json"]).await.json();
         testnet.network.start("n3").unwrap();
         testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
         testnet.put("n0", "key", "new").await;

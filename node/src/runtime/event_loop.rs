@@ -132,9 +132,9 @@ impl EventLoop {
     /// Adds a group and applies the effects of opening it.
     pub(crate) fn add_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.host.add_group(self.now(), id, group, effects);
-        if id == GroupId::ROOT && self.adopter.as_ref().is_some_and(|it| is_marked_abandoned(&it.ledger, id))
-        {
-            self.step(id, Event::WasAbandoned);
+        if self.adopter.as_ref().is_some_and(|it| is_marked_abandoned(&it.ledger, id)) {
+            let event = if id == GroupId::ROOT { Event::WasAbandoned } else { Event::ShardWasAbandoned };
+            self.step(GroupId::ROOT, event);
         }
         self.perform_actions();
         self.publish();
@@ -504,8 +504,8 @@ fn log_changes(before: Option<&GroupStatus>, now: &GroupStatus) {
     if now.abandoned.is_some() && before.is_none_or(|before| before.abandoned.is_none()) {
         tracing::error!(
             group,
-            "this node holds sealed blocks that a recovery discarded, so it does not serve this group. Run `witan explain` \
-             to see how it returns"
+            "this node may hold sealed blocks that a recovery discarded, so it does not serve this group. Run \
+             `witan explain` to see how it returns"
         );
     }
     if now.standing == Standing::Lost && before.is_none_or(|before| before.standing != Standing::Lost) {

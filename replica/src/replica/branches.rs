@@ -39,6 +39,8 @@ pub(super) struct Branches {
     /// The height above which this ledger is lost. It is kept out of the log's head, which outlives a restore: without
     /// generations, nothing would show that the next ledger is the newer one.
     pub(super) lost: Option<Height>,
+    /// Whether shards were recovered in root blocks that this node is not served, so that their ledgers may be lost.
+    pub(super) doubts_shards: bool,
 }
 
 impl Branches {
@@ -209,8 +211,31 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.members_branches().filter(keeps).count() > self.spare_members()
     }
 
+    /// Whether a recovery that this ledger has yet to pass removed this node from a permissioned network.
+    pub(super) fn is_shut_out(&self) -> bool {
+        let cx = self.pipeline.context();
+        let (own, roster) = (cx.members.own_node(), cx.directory.roster());
+        let pending = self.log.recovery().map(|it| &it.certificate.recovery);
+        roster.permissioned
+            && !roster.followers.contains(&own)
+            && cx.directory.validators().iter().any(|it| it.node == own)
+            && pending.is_some_and(|recovery| {
+                recovery.height >= self.pipeline.sealed()
+                    && recovery.members.iter().all(|it| it.validator.node != own)
+            })
+    }
+
+    /// A node that is shut out never gets the root blocks that recover its shards, so the members' statements must do.
+    fn judge_shards(&mut self) {
+        let ahead = self.members_branches().filter(|it| it.has_other_shard_recovery(&self.branches.own));
+        let (is_stated, was_doubted) = (ahead.count() > self.spare_members(), self.branches.doubts_shards);
+        self.branches.doubts_shards =
+            if self.is_shut_out() { was_doubted || is_stated } else { was_doubted && is_stated };
+    }
+
     /// Gives up a branch that its members have left, and returns to one that they have kept or on which a quorum votes.
     fn judge_branch(&mut self, now: Now) {
+        self.judge_shards();
         let cx = self.pipeline.context();
         let voters = self.pipeline.voters(now).into_iter().filter_map(|index| cx.members.node(index));
         let heard =

@@ -176,3 +176,31 @@ fn only_a_validator_causes_a_recount_between_heartbeats() {
     hosts.step(0, ROOT, Event::Timer(Timer::Heartbeat));
     assert_eq!(discounted(&hosts), [true, true]);
 }
+
+#[test]
+fn a_removed_validator_withholds_its_shards_until_it_has_the_block_of_their_recovery() {
+    for (protocol, generation) in [(5, 0), (6, 1)] {
+        let mut hosts = Hosts::upgraded(&[0, 1], protocol);
+        let backup = copy(&hosts.machines[0].ledgers);
+        hosts.put();
+        hosts.stop(&[3, 4]);
+        hosts.machines[3].ledgers.insert(ROOT, backup[&ROOT].copy());
+        hosts.restore(RESTORED, &backup, RESTORED);
+        hosts.recover_root(generation, 35, RESTORED);
+        // A permissioned network serves no blocks to a node that it has removed.
+        hosts.loses = |group, message| group == ROOT && matches!(message, Message::BlocksRequest { .. });
+        hosts.start(&[3]);
+        assert!(hosts.serves_blocks(3, GROUP), "no shard is recovered yet");
+
+        hosts.approve(Action::recover(hosts.plan(GROUP, 3, &[0, 1]), generation));
+        assert!(!hosts.serves_blocks(3, GROUP) && hosts.status(3, ROOT).abandoned.is_none());
+        hosts.stop(&[0, 1, 2]);
+        hosts.settle();
+        assert!(!hosts.serves_blocks(3, GROUP), "it remembers without peers");
+
+        hosts.loses = |_, _| false;
+        hosts.start(RESTORED);
+        hosts.assert_follows(3, ROOT);
+        hosts.assert_follows(3, GROUP);
+    }
+}

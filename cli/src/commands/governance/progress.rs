@@ -132,7 +132,10 @@ fn has_quorum(node: &Node) -> bool {
 /// Whether a node is on a branch that a recovery discarded, which it cannot know while it is cut off. Its heights and
 /// versions then mean nothing. `None` if the blocks cannot be compared yet.
 async fn is_lost(node: &Node, best: &Node) -> Option<bool> {
-    let is_abandoned = node.hosted(GroupId::ROOT).is_some_and(|root| root.abandoned);
+    // An admitted node fetches a lost shard anew.
+    let is_final = |group: GroupId| group == GroupId::ROOT || !best.admits(node);
+    let mut groups = node.view.groups.iter().filter(|it| is_final(it.group));
+    let is_abandoned = groups.any(|it| it.hosted.as_ref().is_some_and(|hosted| hosted.abandoned));
     if is_abandoned || has_quorum(node) || !has_quorum(best) {
         return Some(is_abandoned);
     }

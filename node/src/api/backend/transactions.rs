@@ -191,6 +191,7 @@ impl NodeBackend {
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
         let (group, pooled) = self.route(tx)?;
+        self.require_served(group)?;
         if self.remote.has(group) {
             self.require_protocol(&pooled.transaction)?;
             admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
@@ -227,7 +228,8 @@ impl NodeBackend {
             }
             let admissions = self.admit(origin, &routed).await?;
             let (mut results, mut refusals) = (Vec::with_capacity(count), Vec::new());
-            for ((_, pooled), admitted) in routed.iter().zip(admissions) {
+            for ((group, pooled), admitted) in routed.iter().zip(admissions) {
+                let admitted = self.require_served(*group).and(admitted);
                 results.push(admitted.and_then(|admission| self.admitted(pooled.id(), admission)));
             }
             for ((_, pooled), result) in routed.iter().zip(&mut results) {
@@ -487,7 +489,12 @@ impl NodeBackend {
     }
 
     pub(super) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
+        self.require_served(GroupId::ROOT)?;
         let mut status = self.look_up(id).await?;
+        if status.status == TransactionState::Unknown {
+            // Its receipt may be in a ledger that is withheld.
+            self.directory().shards().try_for_each(|shard| self.require_served(shard))?;
+        }
         self.confirm_reads(&mut status).await;
         Ok(status)
     }

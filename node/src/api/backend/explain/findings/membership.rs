@@ -18,9 +18,18 @@ pub(super) fn recover_command(situation: &Situation, groups: &[GroupId]) -> Stri
 pub(super) fn abandoned(situation: &Situation, found: &mut Vec<Found>) {
     let (me, has_root) = (situation.node.as_str(), situation.abandoned.contains(&GroupId::ROOT));
     for group in situation.abandoned.iter().filter(|group| !has_root || **group == GroupId::ROOT) {
-        let text = format!("{me} holds sealed blocks of group {group} that a recovery has dropped.");
+        let is_behind =
+            !has_root && situation.groups.iter().any(|it| it.group == GroupId::ROOT && it.is_outdated);
+        let holds = if is_behind { "may hold" } else { "holds" };
+        let text = format!("{me} {holds} sealed blocks of group {group} that a recovery has dropped.");
         let fix = if has_root {
             format!("Stop {me}, move its data/ledger away, and start it: it fetches the recovered chain.")
+        } else if is_behind {
+            format!(
+                "If the recovery has removed {me}, add it again, or run `witan chain followers allow {}`. It then \
+                 fetches the recovered chain.",
+                situation.node_id
+            )
         } else {
             format!(
                 "Wait: it fetches the recovered chain once that has a block. If all members report this, run {} again.",

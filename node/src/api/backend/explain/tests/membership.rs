@@ -105,6 +105,9 @@ fn blocks_that_a_recovery_dropped_are_not_blamed_on_byzantine_members() {
     let root = Situation { abandoned: vec![GroupId(0), GroupId(1)], ..mute(&ALL) };
     assert!(fix(&shard, "ABANDONED_CHAIN").starts_with("Wait"));
     assert!(fix(&root, "ABANDONED_CHAIN").contains("data/ledger"));
+    let mut removed = Situation { abandoned: vec![GroupId(1)], ..well() };
+    removed.groups[0].is_outdated = true;
+    assert!(fix(&removed, "ABANDONED_CHAIN").contains("chain followers allow"));
     check([
         (shard, false, &["ABANDONED_CHAIN"], "n0 holds sealed blocks of group 1"),
         (root, false, &["ABANDONED_CHAIN"], "n0 holds sealed blocks of group 0"),
