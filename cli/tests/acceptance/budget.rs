@@ -59,6 +59,7 @@ fn a_flood_from_fresh_keys_stays_within_the_budget_and_listed_signers_commit() {
         govern(testnet, "chain signers budget 1").await;
         flood(testnet, "n0").await;
         assert!(refusal(testnet, "tx put key value --from 1").await.contains("budget"));
+        assert_eq!(json(testnet, "testnet check --for 1s").await["findings"][0]["verdict"], "notJudged");
         for _ in 0..2 {
             json(testnet, "state get listed --strict").await;
         }

@@ -1,16 +1,16 @@
 //! The liveness check: a transaction for each shard, submitted through each node, commits within a
-//! timeout. Users cannot write to the root group, so its progress is taken from each node's own
+//! timeout. Where the check may not write, as in the root group, progress is taken from each node's own
 //! diagnosis.
 
 use super::evidence::Evidence;
-use super::report::Finding;
+use super::report::{Finding, Verdict};
 use super::{LiveNode, NO_WRITE, Network, Source};
 use crate::{Promise, sign, unix_ms};
 use futures::future::join_all;
 use rand::RngExt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use witan_rpc::{RpcError, TransactionState, Wait};
+use witan_rpc::{Rejection, RpcError, TransactionState, Wait};
 use witan_types::{GroupId, Key, Op, SecretKey, Wire as _};
 
 /// Extra time for the response to arrive after the commit timeout.
@@ -20,6 +20,20 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The number of candidate keys tried to find one that a group owns. Even a shard with one slot
 /// owns dozens of them.
 const MAX_NAMES: u64 = 200_000;
+/// The reasons for which the operators' rules exclude the check's throwaway signer.
+const EXCLUSIONS: [Rejection; 3] =
+    [Rejection::NotPermitted, Rejection::QuotaExceeded, Rejection::ForbiddenKey];
+
+/// The end of a transaction that shows no stall.
+enum Submitted {
+    Committed,
+    /// One of [`EXCLUSIONS`].
+    Excluded(Rejection),
+}
+
+fn exclusion(reason: Option<&str>) -> Option<Submitted> {
+    EXCLUSIONS.into_iter().find(|it| Some(it.name()) == reason).map(Submitted::Excluded)
+}
 
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
     if !write {
@@ -34,15 +48,29 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
         }
     }
     let outcomes = join_all(tried).await;
-    let count = outcomes.len();
+    let (count, mut is_excluded) = (outcomes.len(), false);
     for (group, live, outcome) in outcomes {
-        if let Err(why) = outcome {
-            let node = live.name().to_owned();
-            finding.add_violation(Evidence::Stalled { group, node, why, explanation: explain(live).await });
+        match outcome {
+            Ok(Submitted::Committed) => {}
+            Ok(Submitted::Excluded(reason)) => {
+                is_excluded = true;
+                let reason = reason.name();
+                finding.add_gap(format!(
+                    "commits in group {group}, which refuses the check's signer ({reason})"
+                ));
+                check_reported_progress(live, group, &mut finding).await;
+            }
+            Err(why) => {
+                let (node, explanation) = (live.name().to_owned(), explain(live).await);
+                finding.add_violation(Evidence::Stalled { group, node, why, explanation });
+            }
         }
     }
     for live in network.hosts(GroupId::ROOT) {
-        check_root_progress(live, &mut finding).await;
+        check_reported_progress(live, GroupId::ROOT, &mut finding).await;
+    }
+    if is_excluded && finding.verdict == Verdict::Kept {
+        finding.verdict = Verdict::NotJudged;
     }
     let names = network.names();
     finding.covered = format!(
@@ -59,7 +87,7 @@ async fn submit<S: Source>(
     group: GroupId,
     live: &LiveNode<'_, S>,
     tag: u64,
-) -> Result<(), String> {
+) -> Result<Submitted, String> {
     let names =
         (0..MAX_NAMES).map(|number| Key(format!("check/{tag:016x}/{}/{number}", live.name()).into_bytes()));
     let key = names.into_iter().find(|key| network.slots.owner(key) == group);
@@ -78,13 +106,16 @@ async fn submit<S: Source>(
             return Err(format!("no response within {} s", (network.waits.commit + GRACE).as_secs()));
         };
         match answer {
-            Ok(status) if status.status == TransactionState::Committed => return Ok(()),
-            Ok(status) => return Err(format!("the transaction is {}", status.status.name())),
+            Ok(status) if status.status == TransactionState::Committed => return Ok(Submitted::Committed),
+            Ok(status) => {
+                let excluded = exclusion(status.result.as_ref().and_then(|it| it.reason.as_deref()));
+                return excluded.ok_or_else(|| format!("the transaction is {}", status.status.name()));
+            }
             Err(error) => {
                 let full =
                     matches!(error.rpc(), Some(RpcError::MempoolFull { .. } | RpcError::NotReady { .. }));
                 if !full || Instant::now() >= until {
-                    return Err(error.to_string());
+                    return exclusion(error.rpc().map(RpcError::reason)).ok_or_else(|| error.to_string());
                 }
                 sleep(PAUSE).await;
             }
@@ -100,16 +131,15 @@ async fn explain<S: Source>(live: &LiveNode<'_, S>) -> String {
     }
 }
 
-/// Records a violation if the node reports that the root group is not progressing.
-async fn check_root_progress<S: Source>(live: &LiveNode<'_, S>, finding: &mut Finding) {
+/// Records a violation if the node reports that a group is not progressing.
+async fn check_reported_progress<S: Source>(live: &LiveNode<'_, S>, group: GroupId, finding: &mut Finding) {
     let explanation = match live.source.explain().await {
         Ok(explanation) => explanation,
-        Err(error) => return finding.add_gap(format!("the root group on {}: {error}", live.name())),
+        Err(error) => return finding.add_gap(format!("group {group} on {}: {error}", live.name())),
     };
-    let stands = explanation.groups.iter().find(|group| group.group == GroupId::ROOT && !group.progressing);
-    if stands.is_some() {
+    if explanation.groups.iter().any(|it| it.group == group && !it.progressing) {
         finding.add_violation(Evidence::Stalled {
-            group: GroupId::ROOT,
+            group,
             node: live.name().to_owned(),
             why: "the node reports no progress".into(),
             explanation: explanation.summary,

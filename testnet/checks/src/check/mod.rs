@@ -306,14 +306,14 @@ pub async fn run<S: Source + Sync>(
         Ok(())
     };
     let live = liveness::check(&network, options.write).await;
-    let works = live.verdict == Verdict::Kept;
+    let (verdict, works) = (live.verdict, live.verdict != Verdict::Broken);
     found(live, &mut findings)?;
-    let history = if !options.write {
-        Finding::skipped(Promise::Serializability, NO_WRITE)
-    } else if works {
-        serializability::check(&network, options.window).await
-    } else {
-        Finding::skipped(Promise::Serializability, "skipped because the liveness check failed")
+    let skipped = |why: &str| Finding::skipped(Promise::Serializability, why);
+    let history = match verdict {
+        _ if !options.write => skipped(NO_WRITE),
+        Verdict::Kept => serializability::check(&network, options.window).await,
+        Verdict::Broken => skipped("skipped because the liveness check failed"),
+        Verdict::NotJudged => skipped("skipped because the network refuses the check's signer"),
     };
     found(history, &mut findings)?;
     let silent = network.refresh().await;

@@ -200,6 +200,21 @@ async fn a_stalled_node_violates_liveness_with_a_reason() {
     assert_eq!(report.outcome.exit_code(), 3);
 }
 
+#[tokio::test]
+async fn a_signer_that_the_operators_exclude_is_no_stall() {
+    use witan_rpc::Rejection::{ForbiddenKey, LowDisk, NotPermitted, QuotaExceeded};
+    let rejections = [NotPermitted, QuotaExceeded, ForbiddenKey].map(Plant::Rejects);
+    for plant in rejections.into_iter().chain([Plant::OverBudget]) {
+        let report = with(plant).await;
+        assert_eq!(report.outcome, Outcome::Kept, "{report:#?}");
+        let verdict = |promise| report.finding(promise).unwrap().verdict;
+        assert_eq!([Promise::Liveness, Promise::Serializability].map(verdict), [Verdict::NotJudged; 2]);
+        assert_eq!(verdict(Promise::Conservation), Verdict::Kept);
+    }
+    assert_eq!(only(&with(Plant::Rejects(LowDisk)).await, Promise::Liveness).len(), 2);
+    assert_eq!(only(&with(Plant::RejectsAndStands).await, Promise::Liveness).len(), 1);
+}
+
 #[test]
 fn safety_violations_take_precedence_over_liveness() {
     let findings = [Promise::Liveness, Promise::Agreement].map(|promise| {

@@ -11,8 +11,8 @@ use tokio::time::sleep;
 use witan_ledger::{EpochRecord, first_owner, slot_of};
 use witan_rpc::{
     BlockView, Bookmark, ClientError, EpochView, ExplainedGroup, Explanation, Generation, GroupStatus,
-    LockMode, LockView, NodeStatus, ReadView, RpcError, SealView, TransactionResult, TransactionState,
-    TxStatusView, ValueView, Wait,
+    LockMode, LockView, NodeStatus, ReadView, Rejection, RpcError, SealView, TransactionResult,
+    TransactionState, TxStatusView, ValueView, Wait,
 };
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Parameters};
 use witan_types::{
@@ -55,6 +55,12 @@ pub(super) enum Plant {
     KeepsLock,
     /// Commits no submitted transaction.
     Stands,
+    /// Rejects every transaction for this reason.
+    Rejects(Rejection),
+    /// Does not permit the signer, and reports that group 2 is stalled.
+    RejectsAndStands,
+    /// Executes every transaction without a budget for it.
+    OverBudget,
     /// Does not respond.
     Silent,
 }
@@ -305,6 +311,20 @@ impl Reach for FakeNode {
             let status = TransactionState::Accepted;
             return Err(ClientError::Rpc(RpcError::WaitTimeout { tx_id: signed.id(), status }));
         }
+        if let Plant::Rejects(reason) = self.plant {
+            return Err(ClientError::Rpc(RpcError::rejected(reason, "planted")));
+        }
+        if self.plant == Plant::RejectsAndStands {
+            return Err(ClientError::Rpc(RpcError::rejected(Rejection::NotPermitted, "planted")));
+        }
+        if self.plant == Plant::OverBudget {
+            let reason = Some("QUOTA_EXCEEDED".into());
+            let result = Some(TransactionResult { reason, reads: Vec::new(), failed_check: None });
+            return Ok(TxStatusView {
+                result,
+                ..TxStatusView::outside_blocks(signed.id(), TransactionState::Failed)
+            });
+        }
         Ok(self.world().submit(&signed, self.plant == Plant::StaleReads))
     }
 
@@ -401,8 +421,10 @@ impl Source for FakeNode {
             quorum: 3,
             progressing: true,
         };
+        let progressing = self.plant != Plant::RejectsAndStands;
+        let groups = vec![root.clone(), ExplainedGroup { group: GroupId(2), progressing, ..root }];
         let summary = format!("{} waits for n3.", self.name);
-        Ok(Explanation { summary, progressing: true, ready: true, findings: Vec::new(), groups: vec![root] })
+        Ok(Explanation { summary, progressing, ready: true, findings: Vec::new(), groups })
     }
 
     async fn blocks(&self, group: GroupId, from: Height, limit: u32) -> Answer<Vec<BlockView>> {
