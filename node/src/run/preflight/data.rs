@@ -77,7 +77,12 @@ pub(super) fn check_markers(home: &Home) -> Result<(), NodeError> {
     if markers.is_empty() {
         check_creatable(&folder.join("marker"))?;
     }
-    markers.iter().try_for_each(|path| check_access(path, Access::READ_OK))
+    let is_marker =
+        |path: &&PathBuf| path.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"group-"));
+    markers.iter().filter(is_marker).try_for_each(|path| match std::fs::read(path) {
+        Err(error) if !is_absent(&error) => Err(NodeError::file("read", path)(error)),
+        _ => Ok(()),
+    })
 }
 
 fn check_lock(folder: &Path) -> Result<(), NodeError> {

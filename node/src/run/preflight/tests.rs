@@ -80,6 +80,15 @@ fn keys_must_open_and_be_the_listed_ones() {
 }
 
 #[test]
+fn a_signing_marker_must_be_a_file() {
+    let (_folder, home) = stopped_validator();
+    fs::create_dir_all(home.root().join("signed/lost+found")).unwrap();
+    assert_errors(&home, &[], &[]);
+    fs::create_dir(home.root().join("signed/group-1-epoch-1")).unwrap();
+    assert_errors(&home, &[], &["group-1-epoch-1"]);
+}
+
+#[test]
 fn data_that_a_start_refuses_is_reported() {
     let (_folder, home) = stopped_validator();
     fs::write(home.data_path().join("consensus/ORIGINAL"), "made 1 ns after 1970\n").unwrap();
