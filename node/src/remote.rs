@@ -109,7 +109,7 @@ pub(crate) fn slot_moving() -> RpcError {
 
 /// The error of a node on a lost branch.
 pub(crate) fn discarded(group: GroupId) -> RpcError {
-    let detail = format!("this node holds blocks of group {group} that a recovery discarded");
+    let detail = format!("this node may hold blocks of group {group} that a recovery discarded");
     RpcError::NotReady { reason: NotReady::Syncing, detail }
 }
 

@@ -334,6 +334,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.report_suspects(step);
         self.publish_directory(step);
         self.update_branch(step);
+        if self.branches.doubts_shards {
+            // A recovery that takes this node back goes on to its shards before the next heartbeat.
+            self.judge_shards();
+        }
         self.store_head(step);
         if self.pipeline.abandoned().is_some() {
             let Effects { send, relays, gossip, enrolment, report, .. } = &mut step.effects;

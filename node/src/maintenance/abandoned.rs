@@ -34,7 +34,7 @@ impl Ledgers {
     pub(super) fn require_kept(&self, group: GroupId) -> Result<(), String> {
         match [GroupId::ROOT, group].into_iter().find(|it| is_marked_abandoned(self.db.dir(), *it)) {
             Some(group) => Err(format!(
-                "this node holds blocks of group {group} that a recovery discarded; use another node"
+                "this node may hold blocks of group {group} that a recovery discarded; use another node"
             )),
             None => Ok(()),
         }

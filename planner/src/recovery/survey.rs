@@ -76,7 +76,12 @@ impl<'a> Survey<'a> {
         let gap = match request.silent.as_slice() {
             [] => {
                 let unseen = survey.groups().find(|group| group.hosts.is_empty());
-                unseen.map(|group| format!("no responding node hosts group {}", group.id))
+                unseen.map(|Group { id, .. }| match reports.iter().any(|it| it.replica(id).is_some()) {
+                    true => format!(
+                        "the responding hosts of group {id} may hold blocks that a recovery discarded"
+                    ),
+                    false => format!("no responding node hosts group {id}"),
+                })
             }
             names => Some(format!("no response from {}", names.join(", "))),
         };

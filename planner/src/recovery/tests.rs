@@ -439,6 +439,14 @@ fn an_approved_recovery_is_awaited_unless_it_cannot_take_effect() {
 }
 
 #[test]
+fn hosts_that_withhold_a_shard_are_not_called_missing() {
+    let mut network = Network::four().losing(&[ONE]);
+    network.replicas(ONE).for_each(|it| it.abandoned = true);
+    let refusal = next(&network).unwrap_err().to_string();
+    assert!(refusal.contains("hosts of group 1 may hold blocks"), "{refusal}");
+}
+
+#[test]
 fn a_shard_beyond_recovery_does_not_hold_up_the_others() {
     let mut network = Network::four().losing(&[ONE]);
     network.replicas(ONE).for_each(|it| it.log = None);

@@ -226,7 +226,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// A node that is shut out never gets the root blocks that recover its shards, so the members' statements must do.
-    fn judge_shards(&mut self) {
+    pub(super) fn judge_shards(&mut self) {
         let ahead = self.members_branches().filter(|it| it.has_other_shard_recovery(&self.branches.own));
         let (is_stated, was_doubted) = (ahead.count() > self.spare_members(), self.branches.doubts_shards);
         self.branches.doubts_shards =

@@ -1,6 +1,6 @@
 //! Nodes on different branches, which recoveries without a generation cannot order.
 
-use crate::cluster::{GROUP, node};
+use crate::cluster::{GROUP, client, node};
 use crate::hosts::Hosts;
 use crate::recovery::copy;
 use witan_replica::{Branch, Event, Message, Source, Timer, message::Heartbeat};
@@ -177,24 +177,29 @@ fn only_a_validator_causes_a_recount_between_heartbeats() {
     assert_eq!(discounted(&hosts), [true, true]);
 }
 
+/// Recovers the root group and then the shard without validator 3, which returns with only later shard blocks.
+fn shut_out(protocol: u32, generation: u32) -> Hosts {
+    let mut hosts = Hosts::upgraded(&[0, 1], protocol);
+    let backup = copy(&hosts.machines[0].ledgers);
+    hosts.put();
+    hosts.stop(&[3, 4]);
+    hosts.machines[3].ledgers.insert(ROOT, backup[&ROOT].copy());
+    hosts.restore(RESTORED, &backup, RESTORED);
+    hosts.recover_root(generation, 35, RESTORED);
+    // A permissioned network serves no blocks to a node that it has removed.
+    hosts.loses = |group, message| group == ROOT && matches!(message, Message::BlocksRequest { .. });
+    hosts.start(&[3]);
+    assert!(hosts.serves_blocks(3, GROUP), "no shard is recovered yet");
+    hosts.approve(Action::recover(hosts.plan(GROUP, 3, &[0, 1]), generation));
+    hosts
+}
+
 #[test]
 fn a_removed_validator_withholds_its_shards_until_it_has_the_block_of_their_recovery() {
     for (protocol, generation) in [(5, 0), (6, 1)] {
-        let mut hosts = Hosts::upgraded(&[0, 1], protocol);
-        let backup = copy(&hosts.machines[0].ledgers);
-        hosts.put();
-        hosts.stop(&[3, 4]);
-        hosts.machines[3].ledgers.insert(ROOT, backup[&ROOT].copy());
-        hosts.restore(RESTORED, &backup, RESTORED);
-        hosts.recover_root(generation, 35, RESTORED);
-        // A permissioned network serves no blocks to a node that it has removed.
-        hosts.loses = |group, message| group == ROOT && matches!(message, Message::BlocksRequest { .. });
-        hosts.start(&[3]);
-        assert!(hosts.serves_blocks(3, GROUP), "no shard is recovered yet");
-
-        hosts.approve(Action::recover(hosts.plan(GROUP, 3, &[0, 1]), generation));
+        let mut hosts = shut_out(protocol, generation);
         assert!(!hosts.serves_blocks(3, GROUP) && hosts.status(3, ROOT).abandoned.is_none());
-        hosts.stop(&[0, 1, 2]);
+        hosts.stop(RESTORED);
         hosts.settle();
         assert!(!hosts.serves_blocks(3, GROUP), "it remembers without peers");
 
@@ -203,4 +208,14 @@ fn a_removed_validator_withholds_its_shards_until_it_has_the_block_of_their_reco
         hosts.assert_follows(3, ROOT);
         hosts.assert_follows(3, GROUP);
     }
+}
+
+#[test]
+fn a_recovery_from_a_removed_validator_releases_its_shards_at_once() {
+    let mut hosts = shut_out(6, 1);
+    hosts.stop(RESTORED);
+    hosts.settle();
+    let signed = hosts.sign(hosts.plan(ROOT, 99, &[3]), 2, &client());
+    hosts.step(3, ROOT, Event::RecoverSigned(signed));
+    assert_eq!(hosts.status(3, GROUP).abandoned, None);
 }

@@ -64,7 +64,7 @@ impl Hosts {
         Recovery { group, epoch: Epoch(epoch), engine: EngineKind::HotStuff, height, block_id, members }
     }
 
-    fn sign(&self, recovery: Recovery, generation: u32, by: &SecretKey) -> Box<SignedRecovery> {
+    pub(crate) fn sign(&self, recovery: Recovery, generation: u32, by: &SecretKey) -> Box<SignedRecovery> {
         let mut signed =
             SignedRecovery { certificate: Certificate { recovery, approvals: Vec::new() }, generation };
         let approval = signed.approval(self.genesis.chain(), Account(by.public())).sign(by);
