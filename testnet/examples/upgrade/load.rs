@@ -2,7 +2,7 @@
 
 use crate::Failure;
 use futures::future::select_all;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use witan_ledger::SlotMap;
@@ -13,8 +13,10 @@ use witan_testnet::unix_ms;
 use witan_types::action::LEASES_PROTOCOL;
 use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, Transaction};
 
-/// Each client's pause between transactions.
+/// Each client's shortest pause between transactions.
 const PAUSE: Duration = Duration::from_millis(250);
+/// The pause follows the slowest client up to this. Otherwise a quorum of optimized nodes outruns an unoptimized one.
+const MAX_PAUSE: Duration = Duration::from_secs(6);
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const LIFETIME_MS: u64 = 60_000;
 /// Short enough for keys to expire under every mix of versions.
@@ -36,6 +38,8 @@ struct Writer {
     writes: RefCell<Vec<Write>>,
     /// The error of the last unacknowledged transaction.
     last_problem: RefCell<String>,
+    /// The time that its last call took.
+    latency: Cell<Duration>,
 }
 
 pub(crate) struct Load {
@@ -55,7 +59,7 @@ impl Load {
             for groups in targets.iter().cloned() {
                 let (node, client) = (node.clone(), network.client(&node)?);
                 let (writes, last_problem) = (RefCell::default(), RefCell::new("none".into()));
-                writers.push(Writer { node, client, groups, writes, last_problem });
+                writers.push(Writer { node, client, groups, writes, last_problem, latency: Cell::default() });
             }
         }
         Ok(Load { chain: genesis.chain(), protocol, slots: SlotMap::first(&genesis), writers })
@@ -96,7 +100,8 @@ impl Load {
     async fn write(&self, writer: &Writer) -> Failure {
         let secret = SecretKey::from_seed(rand::random());
         loop {
-            sleep(PAUSE).await;
+            let slowest = self.writers.iter().map(|it| it.latency.get()).max().unwrap_or_default();
+            sleep((2 * slowest).clamp(PAUSE, MAX_PAUSE)).await;
             let keys: Vec<Vec<u8>> = writer.groups.iter().map(|group| self.new_key(*group)).collect();
             let transaction = Transaction {
                 chain: self.chain,
@@ -108,7 +113,9 @@ impl Load {
             };
             let (signed, sent) = (transaction.sign(&secret), Instant::now());
             // `Applied` also needs seals, and so a quorum that agrees on the result of execution.
-            let problem = match writer.client.submit(&signed, Wait::Applied, SUBMIT_TIMEOUT).await {
+            let answer = writer.client.submit(&signed, Wait::Applied, SUBMIT_TIMEOUT).await;
+            writer.latency.set(sent.elapsed());
+            let problem = match answer {
                 Ok(view) => match (view.status, view.group, view.height) {
                     (TransactionState::Committed, Some(group), Some(height)) => {
                         let acknowledged = Acknowledged { id: view.tx_id, group, height };
