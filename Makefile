@@ -15,7 +15,7 @@ FROM ?= 0.1.1
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-failover sim-moves sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout
+.PHONY: test-deb test-rollout bench-scale
 
 ## Builds target/release/witan.
 build: install
@@ -181,6 +181,10 @@ KEYS ?= 1000000 10000000
 bench-snapshots: build
 	$(CARGO) build --locked --workspace --example snapshot_speed
 	for keys in $(KEYS); do "$(CARGO_TARGET_DIR)/debug/examples/snapshot_speed" "$(WITAN)" $$keys || exit 1; done
+
+## Idle CPU, latency and CPU per block for 4 to 64 validators, and CPU per transaction as shards are added on other nodes.
+bench-scale: build
+	python3 bench/scale.py "$(WITAN)"
 
 ## The pause in commits at an epoch change, for each kind of change.
 bench-epochs: build

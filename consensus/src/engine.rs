@@ -6,12 +6,13 @@
 
 pub use crate::verify::check_block;
 
+use crate::statement::{Settled, Statement};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_types::{
     Block, BlockId, ChainId, Committee, Domain, EngineKind, Epoch, FaultModel, GroupId, Header, Height,
-    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, ValidatorIndex, View, Wire,
+    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, SignerSet, ValidatorIndex, View, Wire,
 };
 
 /// A record's place in the consensus log: ascending by one from the first record an epoch ever wrote.
@@ -228,6 +229,9 @@ pub enum Input<E: Engine> {
     Disconnected(ValidatorIndex),
     /// The root group has sealed this view of the epoch. Only engines under [`FaultModel::Failover`] receive it.
     View(View),
+    /// The other members that are connected and take part in [vote collection](crate::fanout). Only large groups receive
+    /// it, whenever it changes.
+    Collectors(SignerSet),
 }
 
 /// An engine's request for a view without some members.
@@ -338,6 +342,16 @@ pub trait Engine: Sized + Debug {
     /// The block that a record holds. The host checks it against the recoveries of other groups.
     fn recorded_block(_record: &Self::Record) -> Option<&Arc<Block>> {
         None
+    }
+
+    /// The claim of an encoded vote, timeout or view change. A message without one is always verified.
+    fn statement(_bytes: &[u8]) -> Option<Statement> {
+        None
+    }
+
+    /// The progress by which a host tells which statements are no longer needed.
+    fn settled(&self) -> Settled {
+        Settled::default()
     }
 
     /// Takes one input. Total: no input makes it fail or panic.

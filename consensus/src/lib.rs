@@ -39,6 +39,7 @@
 //! Read [`engine`], then an engine's overview and its `rules.rs`, which holds only the safety predicates. The engines
 //! share [`fetch`] and `tree.rs` (missing blocks and the block tree of the BFT engines), `chain.rs` (the log of the
 //! crash-fault engines), [`replication`] (the normal case of Paxos and primary-backup), `pacing.rs` (backoff and rate limits),
+//! [`fanout`] (vote collection in large groups), [`statement`] (what a host needs to skip surplus votes),
 //! `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
 //!
 //! [`with_engine!`] registers the engines. [`kit`] tests any engine, and `examples/sequencer.rs` is a small one.
@@ -46,6 +47,7 @@
 mod chain;
 pub mod engine;
 pub mod equivocation;
+pub mod fanout;
 pub mod fetch;
 pub mod hotstuff;
 pub mod kit;
@@ -58,5 +60,6 @@ pub mod raft;
 #[doc(hidden)]
 pub mod registry;
 pub mod replication;
+pub mod statement;
 mod tree;
 mod verify;

@@ -1,6 +1,7 @@
 //! Time as engines use it: time-outs that back off and differ from member to member, and answers whose rate is limited.
 
 use crate::engine::{Setup, Tick};
+use crate::fanout::Fanout;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{ValidatorIndex, sha256};
@@ -57,13 +58,14 @@ impl Doubts {
         &self,
         setup: &Setup,
         view: u64,
-        leader: ValidatorIndex,
+        (leader, fanout): (ValidatorIndex, &Fanout),
         failures: u64,
     ) -> Duration {
         let few = usize::try_from(failures).is_ok_and(|few| few <= setup.committee.max_faulty());
         let timeout = match self.failed.get(&leader).filter(|_| few) {
-            Some(true) => setup.base_timeout / 2,
-            Some(false) => setup.base_timeout / 8,
+            // Silence means nothing while votes go to collectors.
+            Some(false) if !fanout.is_collector(leader) => setup.base_timeout / 8,
+            Some(_) => setup.base_timeout / 2,
             None => backed_off(setup, failures),
         };
         spread(setup, view, timeout, 100)

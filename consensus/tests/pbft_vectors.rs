@@ -100,6 +100,7 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
         ("timer-new-view", wire(&Timer::NewView(4))),
         ("timer-resend", wire(&Timer::Resend(3, 5))),
         ("timer-fetch", wire(&Timer::Fetch)),
+        ("prepared", wire(&Message::Prepared(prepared(3)))),
     ]
 }
 

@@ -102,6 +102,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: Check the disk and its other writers.
+      - alert: WitanOverloaded
+        expr: avg_over_time(witan_queue_age_seconds[2m]) >= 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded: {{ $labels.queue }} wait {{ $value | humanizeDuration }}"
+          description: Reduce the load, or give the node more CPU.
       - alert: WitanDiskAlmostFull
         expr: >-
           witan_disk_free_bytes < 20 * witan_disk_min_free_bytes

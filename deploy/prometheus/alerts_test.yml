@@ -93,6 +93,14 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanSlowDisk"}', value: 1}]}
+  - name: WitanOverloaded
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_queue_age_seconds{queue="messages"}', values: 0x8 9 0x10 3x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanOverloaded"}', value: 1}]}
   - name: WitanDiskAlmostFull
     interval: 30s
     input_series:

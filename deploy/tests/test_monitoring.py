@@ -19,7 +19,13 @@ RULES = (DEPLOY / "prometheus/alerts.yml").read_text()
 PANELS = json.loads((DEPLOY / "grafana/witan.json").read_text())["panels"]
 ALERTS = set(re.findall(r"alert: (\w+)", RULES))
 # Tested only with simulated series.
-UNSTAGED = {"WitanNoTargets", "WitanCertificateExpiring", "WitanCertificateInvalid", "WitanReloadFailed"}
+UNSTAGED = {
+    "WitanNoTargets",
+    "WitanOverloaded",
+    "WitanCertificateExpiring",
+    "WitanCertificateInvalid",
+    "WitanReloadFailed",
+}
 # Replaces the rules' windows and offsets of under ten minutes, in seconds.
 WINDOW = 5
 # The disk alert then does not depend on this machine's free space.

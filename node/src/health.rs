@@ -1,5 +1,6 @@
-//! Measurements of the node: disk latency and space, block progress, Prometheus metrics and traces.
+//! Measurements of the node: disk latency and space, queue ages, block progress, Prometheus metrics and traces.
 
+pub(crate) mod backlog;
 pub(crate) mod disk;
 pub(crate) mod metrics;
 pub(crate) mod progress;

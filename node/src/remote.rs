@@ -266,9 +266,10 @@ impl RemoteGroups {
         }
     }
 
-    /// Asks a validator whether it is low on disk space.
-    pub(crate) async fn is_low_on_space(&self, node: NodeId) -> Option<bool> {
-        match self.ask(node, GroupId::ROOT, QueryKind::Space).await? {
+    /// Asks a validator whether it is low on disk space, and tells it if this node is.
+    pub(crate) async fn is_low_on_space(&self, node: NodeId, is_low_here: bool) -> Option<bool> {
+        let query = if is_low_here { QueryKind::SpaceWhileLow } else { QueryKind::Space };
+        match self.ask(node, GroupId::ROOT, query).await? {
             Answer::LowSpace(is_low) => Some(is_low),
             _ => None,
         }

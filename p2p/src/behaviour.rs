@@ -26,6 +26,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
+use witan_types::committee::LARGE_GROUP;
 use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, NEWEST_PROTOCOL, sha256};
 
@@ -34,7 +35,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a connection may take to stand: a half-open one costs no more than this.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often round trips are measured.
-pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(1);
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// The same in a large network, where pings between all pairs would be most of an idle node's work.
+const LARGE_PING_INTERVAL: Duration = Duration::from_secs(10);
 /// A ping that is unanswered for so long has failed. libp2p then tries another stream for ten seconds, and only when that fails too
 /// is the connection closed: a peer may be busy.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
@@ -184,6 +187,11 @@ pub(crate) fn listening_swarm(
     Ok((swarm, address))
 }
 
+/// libp2p fixes the interval at startup.
+pub(crate) fn ping_interval(config: &NetworkConfig) -> Duration {
+    if config.validators.len() >= LARGE_GROUP { LARGE_PING_INTERVAL } else { PING_INTERVAL }
+}
+
 /// TCP with Noise and yamux.
 fn transport(keypair: &Keypair, streams: usize) -> Result<Boxed<(PeerId, StreamMuxerBox)>, NetworkError> {
     Ok(tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
@@ -230,7 +238,7 @@ fn behaviour(
         requests: Requests::new(protocols, requests),
         identify: identify::Behaviour::new(about),
         ping: ping::Behaviour::new(
-            ping::Config::new().with_interval(PING_INTERVAL).with_timeout(PING_TIMEOUT),
+            ping::Config::new().with_interval(ping_interval(config)).with_timeout(PING_TIMEOUT),
         ),
         kademlia: ListedOnly::new(Toggle::from(None), members).paced(discovery::MESSAGE_INTERVAL),
     })

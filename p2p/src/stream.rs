@@ -10,6 +10,7 @@ use futures::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use witan_types::NodeId;
 
@@ -29,13 +30,19 @@ const LEAST_ROOM_BYTES: usize = 1 << 10;
 
 /// What a frame takes of its link's room until this is dropped.
 #[derive(Debug, Default)]
-pub struct LinkRoom(#[expect(dead_code, reason = "held until it is dropped")] Option<OwnedSemaphorePermit>);
+pub struct LinkRoom(Option<(OwnedSemaphorePermit, Instant)>);
 
 impl LinkRoom {
+    /// The time since the frame was read from its link.
+    pub fn waited(&self) -> Option<Duration> {
+        self.0.as_ref().map(|(_, read)| read.elapsed())
+    }
+
     async fn take(room: &Arc<Semaphore>, bytes: usize) -> LinkRoom {
         let taken = u32::try_from(bytes.clamp(LEAST_ROOM_BYTES, ROOM_BYTES)).unwrap_or(u32::MAX);
+        let read = Instant::now();
         // Nobody closes the semaphore.
-        LinkRoom(Arc::clone(room).acquire_many_owned(taken).await.ok())
+        LinkRoom(Arc::clone(room).acquire_many_owned(taken).await.ok().map(|permit| (permit, read)))
     }
 }
 

@@ -6,7 +6,7 @@ mod links;
 mod traffic;
 
 use crate::address::PeerAddress;
-use crate::behaviour::{Behaviour, BehaviourEvent, Members, own_headers, topics};
+use crate::behaviour::{Behaviour, BehaviourEvent, Members, own_headers, ping_interval, topics};
 use crate::dial::Dialer;
 use crate::discovery::Discovery;
 use crate::network::Shared;
@@ -109,6 +109,7 @@ pub(crate) struct Driver {
     shared: Arc<Shared>,
     chain: ChainId,
     limits: Limits,
+    ping_interval: Duration,
     members: Members,
     topics: BTreeMap<TopicHash, Topic>,
     /// The topics that bring this node no news, and whether it takes part in them all the same.
@@ -139,7 +140,7 @@ impl Driver {
     ) -> Driver {
         let now = Instant::now();
         let (notices, notice_inbox) = mpsc::channel(MAX_NOTICES);
-        let mut dialer = Dialer::default();
+        let (mut dialer, ping_interval) = (Dialer::default(), ping_interval(&config));
         let (topics, own_headers) = (topics(config.chain, &config.groups), own_headers(&config).collect());
         for address in config.peers.into_iter().filter(|peer| peer.node != shared.me) {
             dialer.add(address, false, now);
@@ -149,6 +150,7 @@ impl Driver {
             shared,
             chain: config.chain,
             limits: config.limits,
+            ping_interval,
             members,
             topics,
             own_headers,

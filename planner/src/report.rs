@@ -83,7 +83,7 @@ pub struct ReplicaReport {
     pub epoch: Epoch,
     /// That epoch's engine.
     pub engine: EngineKind,
-    /// Whether it has sealed blocks that a recovery discarded.
+    /// Whether it has, or may have, sealed blocks that a recovery discarded.
     pub abandoned: bool,
     /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
     pub failover_frozen: bool,

@@ -292,7 +292,7 @@ impl Batches {
             pool.set_batched(&tx.id(), false);
         }
         for entry in self.store.overdue(before).filter(|entry| entry.author() == me).take(MAX_BATCHES_ASKED) {
-            entry.sent(step.now.tick);
+            entry.sent(step.now.tick, OVERDUE);
             if let Some(held) = entry.certificate() {
                 step.send(Recipient::Validators, Class::Consensus, &Message::BatchReady(held));
                 continue;

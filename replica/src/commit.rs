@@ -1,7 +1,9 @@
 //! The stages after execution: sealing the result, and writing block and seal to the ledger.
 
+mod collection;
 mod sealing;
 mod writes;
 
+pub(crate) use collection::Collection;
 pub(crate) use sealing::{MAX_UNSEALED, Sealing};
 pub(crate) use writes::WriteQueue;

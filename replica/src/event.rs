@@ -66,6 +66,8 @@ pub enum Timer {
     Revalidate,
     /// Fires at a block-time deadline of a cross-shard or parked transaction.
     Due,
+    /// Fires when a seal that another member collects is overdue.
+    Seal,
 }
 
 /// An input to a replica.
@@ -142,6 +144,8 @@ pub enum Event {
     WasAbandoned,
     /// For the root group: a shard's ledger was withheld when this node last ran.
     ShardWasAbandoned,
+    /// This peer takes part in vote collection, until [`Event::PeerDown`]. The host derives it from [`Event::PeerProtocol`].
+    PeerCollects(NodeId),
 }
 
 /// The disks that are nearly full.

@@ -2,9 +2,11 @@
 //!
 //! [`Host`] owns a node's replicas and turns their effects into [`Action`]s. [`LedgerSync`] decides when the ledger
 //! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
-//! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots. The node performs the
+//! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots, and [`inbound`] queues
+//! peers' messages for verification. The node performs the
 //! actions on sockets and RocksDB, and the simulator on its models of them.
 
+pub mod inbound;
 mod ledger_sync;
 mod rerouting;
 mod retention;
@@ -22,11 +24,12 @@ use crate::event::{
 };
 use crate::log_head::{LogHead, Standing};
 use crate::message::Message;
+use crate::peers::{Arrival, COLLECTION_PROTOCOL};
 use crate::replica::Group;
 use crate::stretch::Stretch;
 use crate::verify::{MessageVerifier, VerifiedMessage};
 use rerouting::Rerouting;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
@@ -94,8 +97,10 @@ pub struct Host<R> {
     node: NodeId,
     directory: Arc<Directory>,
     groups: BTreeMap<GroupId, Box<dyn Group>>,
-    /// Outstanding requests by ID.
-    requests: BTreeMap<u64, (GroupId, NodeId)>,
+    /// Outstanding requests by ID, with their send times.
+    requests: BTreeMap<u64, (GroupId, NodeId, Tick)>,
+    /// The connected peers that take part in vote collection.
+    collectors: BTreeSet<NodeId>,
     last_id: u64,
     stretch: Stretch,
     rerouting: Rerouting,
@@ -122,6 +127,7 @@ impl<R> Host<R> {
             directory,
             groups,
             requests,
+            collectors: BTreeSet::new(),
             last_id,
             stretch,
             rerouting,
@@ -139,6 +145,9 @@ impl<R> Host<R> {
         self.groups.insert(id, group);
         (self.announced, self.unsealed, self.has_new_epochs) = (0, None, true);
         self.queue(now, id, effects, None);
+        for node in self.collectors.clone() {
+            self.step(now, id, Event::PeerCollects(node));
+        }
         if self.is_root_abandoned && id != GroupId::ROOT {
             self.step(now, id, Event::RootAbandoned(true));
         }
@@ -214,7 +223,7 @@ impl<R> Host<R> {
     /// reports before it adds the group again.
     pub fn remove_group(&mut self, id: GroupId) {
         self.groups.remove(&id);
-        self.requests.retain(|_, (group, _)| *group != id);
+        self.requests.retain(|_, (group, ..)| *group != id);
     }
 
     /// The shards that are retired but still have a replica. The caller passes each to [`Host::retire`].
@@ -244,7 +253,17 @@ impl<R> Host<R> {
     }
 
     /// Steps one replica. An event for a group that is not hosted is dropped.
-    pub fn step(&mut self, now: Now, id: GroupId, event: Event) {
+    pub fn step(&mut self, now: Now, id: GroupId, mut event: Event) {
+        match &mut event {
+            Event::Message(_, message) if message.arrival == Arrival::Fresh => {
+                message.arrival = Arrival::Unrequested
+            }
+            Event::PeerProtocol(node, Some(COLLECTION_PROTOCOL..)) if self.collectors.insert(*node) => {
+                self.step_all(now, || Event::PeerCollects(*node));
+            }
+            Event::PeerDown(node) => drop(self.collectors.remove(node)),
+            _ => {}
+        }
         if let Some(effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) {
             self.queue(now, id, effects, None);
         }
@@ -330,7 +349,8 @@ impl<R> Host<R> {
     }
 
     /// Handles a peer's request, and returns whether a response was queued.
-    pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, message: VerifiedMessage) -> bool {
+    pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, mut message: VerifiedMessage) -> bool {
+        message.arrival = Arrival::Unrequested;
         let (id, ticket) = (message.group(), Ticket(self.next_id()));
         let event = Event::Message(Source::Request(from, ticket), message);
         let Some(mut effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) else {
@@ -344,8 +364,9 @@ impl<R> Host<R> {
 
     /// Handles the response to an outstanding request. Returns the peer if it responded for another group, which
     /// no correct peer does.
-    pub fn on_response(&mut self, now: Now, request: u64, message: VerifiedMessage) -> Option<NodeId> {
-        let (id, from) = self.requests.remove(&request)?;
+    pub fn on_response(&mut self, now: Now, request: u64, mut message: VerifiedMessage) -> Option<NodeId> {
+        let (id, from, asked) = self.requests.remove(&request)?;
+        message.arrival = Arrival::Answer(asked);
         let is_misaddressed = message.group() != id;
         self.step(now, id, Event::Message(Source::Node(from), message));
         is_misaddressed.then_some(from)
@@ -353,14 +374,14 @@ impl<R> Host<R> {
 
     /// Handles a timeout, a transport failure or an invalid response.
     pub fn on_request_failed(&mut self, now: Now, request: u64) {
-        if let Some((id, from)) = self.requests.remove(&request) {
+        if let Some((id, from, _)) = self.requests.remove(&request) {
             self.step(now, id, Event::RequestFailed(from));
         }
     }
 
     /// The IDs and groups of the outstanding requests.
     pub fn requests(&self) -> impl Iterator<Item = (u64, GroupId)> {
-        self.requests.iter().map(|(request, (group, _))| (*request, *group))
+        self.requests.iter().map(|(request, (group, ..))| (*request, *group))
     }
 
     /// Records CPU pressure, with the time that transactions `waited` for verification.
@@ -452,7 +473,7 @@ impl<R> Host<R> {
         }
         for (node, message) in effects.requests {
             let request = self.next_id();
-            self.requests.insert(request, (id, node));
+            self.requests.insert(request, (id, node, now.tick));
             self.actions.push((id, Action::Request(node, request, message)));
         }
         let rest = (response.into_iter())

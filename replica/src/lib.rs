@@ -95,7 +95,7 @@ pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_gr
 pub use signing::{Credentials, founding_of};
 pub use stretch::Stretch;
 pub use verify::{
-    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,
-    learn_together, verify_together, wrong_signatures,
+    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, Triaged,
+    VerifiedMessage, learn_together, verify_together, wrong_signatures,
 };
 pub use witan_ledger::Origin;

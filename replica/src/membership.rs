@@ -1,11 +1,15 @@
 //! The group's members in the current epoch, and this node's role among them.
 
+use crate::verify::Triage;
 use std::sync::Arc;
 use witan_consensus::engine::Instance;
 use witan_ledger::configuration::Terms;
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{Directory, Origin};
-use witan_types::{Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, ValidatorIndex, View};
+use witan_types::{
+    Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, SignerSet, ValidatorIndex,
+    VerifiedSignatures, View,
+};
 
 /// This node's identity in the group.
 #[derive(Clone, Debug)]
@@ -25,6 +29,9 @@ pub(crate) struct Membership {
     /// The block before the epoch's first.
     base: Header,
     committee: Committee,
+    triage: Triage,
+    /// The other members that are connected and take part in vote collection. Empty in a small group.
+    collectors: SignerSet,
     nodes: Vec<NodeId>,
     outsiders: Vec<NodeId>,
     identity: Identity,
@@ -37,7 +44,9 @@ impl Membership {
         let entry = Arc::new(GroupEntry::of(terms.record.clone()));
         Membership {
             instance: Instance { chain: base.chain, group: base.group, epoch: entry.epoch },
-            committee: entry.committee.clone().under(scheme),
+            committee: entry.committee.clone().under(scheme).caching(&VerifiedSignatures::default()),
+            triage: Triage::new(entry.engine, &entry.committee),
+            collectors: SignerSet::default(),
             nodes: entry.members.iter().map(|member| member.node).collect(),
             outsiders: Vec::new(),
             view: entry.engine.has_views().then(|| View::first(entry.members.len())),
@@ -53,6 +62,20 @@ impl Membership {
         let (hosts, validators) = (directory.hosts(self.instance.group), directory.validators().iter());
         let is_outsider = |node: &NodeId| !self.nodes.contains(node) && !hosts.contains(node);
         self.outsiders = validators.map(|validator| validator.node).filter(is_outsider).collect();
+    }
+
+    /// Notes which peers take part in vote collection.
+    pub(crate) fn set_collectors(&mut self, collects: impl Fn(&NodeId) -> bool) {
+        let members = self.iter().filter(|(_, node)| self.committee.is_large() && collects(node));
+        self.collectors = members.map(|(index, _)| index).collect();
+    }
+
+    pub(crate) fn collectors(&self) -> SignerSet {
+        self.collectors
+    }
+
+    pub(crate) fn triage(&self) -> &Triage {
+        &self.triage
     }
 
     pub(crate) fn terms(&self) -> &Terms {

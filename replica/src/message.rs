@@ -121,6 +121,10 @@ pub struct BatchContents(
 
 /// The Borsh variant tags of [`Message::Transactions`] and [`Message::Batch`].
 const TRANSACTIONS: [u8; 2] = [1, 10];
+/// The tag of [`Message::Engine`].
+const ENGINE: u8 = 0;
+/// The tags of [`Message::Shares`] and [`Message::Seals`].
+const ABOUT_SEALS: [u8; 2] = [3, 4];
 /// The tags of the messages that only count in one epoch: engine messages, shares, seals, and batches with their
 /// acknowledgements and certificates.
 const EPOCH_BOUND: [u8; 6] = [0, 3, 4, 10, 11, 12];
@@ -154,6 +158,16 @@ impl Message {
     pub fn brings_transactions(bytes: &[u8]) -> bool {
         let (_, bytes) = split_epoch(bytes);
         bytes.len() <= 2 * CHUNK_BYTES && bytes.first().is_some_and(|first| TRANSACTIONS.contains(first))
+    }
+
+    /// The engine's message inside an encoded [`Message::Engine`]. Its length prefix is not checked.
+    pub(crate) fn engine_bytes(bytes: &[u8]) -> Option<&[u8]> {
+        bytes.strip_prefix(&[ENGINE])?.get(size_of::<u32>()..)
+    }
+
+    /// Whether `bytes` look like seal shares or seals, going by the tag alone.
+    pub(crate) fn is_about_seals(bytes: &[u8]) -> bool {
+        bytes.first().is_some_and(|tag| ABOUT_SEALS.contains(tag))
     }
 
     /// Encodes the message into a buffer that all recipients share.

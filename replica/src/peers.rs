@@ -1,19 +1,31 @@
 //! The peer table: connection state and the last heartbeat of each peer. Heartbeats are not trusted. They only
 //! select peers to ask, and contribute to a median clock.
 
+mod clock;
+
+pub(crate) use clock::Arrival;
+
 use crate::event::Now;
 use crate::membership::Membership;
 use crate::message::{BLOCKS_BYTES, Heartbeat};
+use clock::PeerClock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::Tick;
-use witan_ledger::clock;
+use witan_ledger::clock::median;
 use witan_types::{Height, NodeId, ValidatorIndex};
 
 /// The heartbeat interval.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(1000);
 /// A connected peer counts as unreachable after this long without a heartbeat.
-pub(crate) const SILENCE: Duration = Duration::from_secs(4);
+const SILENCE: Duration = Duration::from_secs(4);
+/// The members of a large group send a heartbeat only in every this many intervals, and tolerate this much silence.
+pub(crate) const LARGE_GROUP_BEATS: u32 = 3;
+const LARGE_GROUP_SILENCE: Duration = Duration::from_secs(10);
+/// Peers that support this protocol version take part in vote collection, whichever version their network runs.
+pub(crate) const COLLECTION_PROTOCOL: u32 = 6;
+/// The most clock probes in one heartbeat interval. Under overload every peer seems late.
+const MAX_PROBES: usize = 4;
 /// Size limit of the first block response to a peer, small enough for a slow link to deliver before the
 /// timeout.
 const FIRST_RESPONSE_BYTES: usize = 256 * 1024;
@@ -28,6 +40,7 @@ struct Peer {
     since: Tick,
     /// The last heartbeat and its arrival time.
     heartbeat: Option<(Heartbeat, Tick)>,
+    clock: Option<PeerClock>,
     /// The start height of the peer's last block request, and the size limit of the response.
     fetched: (Height, usize),
     /// The oldest block that the peer has, if it has reported pruning on this connection.
@@ -40,16 +53,10 @@ impl Peer {
             connected: true,
             since: now.tick,
             heartbeat: None,
+            clock: None,
             fetched: (0, FIRST_RESPONSE_BYTES),
             floor: 0,
         }
-    }
-
-    /// Estimates the peer's wall clock from its last heartbeat and the time since.
-    fn clock_ms(&self, now: Now) -> Option<u64> {
-        let (heartbeat, at) = self.heartbeat?;
-        let since = now.tick.0.saturating_sub(at.0).as_millis();
-        Some(heartbeat.wall_ms.saturating_add(u64::try_from(since).unwrap_or(u64::MAX)))
     }
 }
 
@@ -58,9 +65,50 @@ pub(crate) struct Peers {
     table: BTreeMap<NodeId, Peer>,
     /// The peers that are not known to be on this node's branch. It may lag, so it still asks them for blocks.
     discounted: BTreeSet<NodeId>,
+    /// The connected peers that take part in vote collection.
+    collectors: BTreeSet<NodeId>,
+    is_large_group: bool,
 }
 
 impl Peers {
+    pub(crate) fn add_collector(&mut self, node: NodeId) {
+        self.collectors.insert(node);
+    }
+
+    /// Adapts to the group's size, and tells it which of its members collect.
+    pub(crate) fn sync_with(&mut self, members: &mut Membership) {
+        self.is_large_group = members.committee().is_large();
+        members.set_collectors(|node| self.collectors.contains(node));
+    }
+
+    /// The time without a heartbeat after which a peer counts as unreachable.
+    pub(crate) fn silence(&self) -> Duration {
+        if self.is_large_group { LARGE_GROUP_SILENCE } else { SILENCE }
+    }
+
+    /// Records the timestamp of a heartbeat that [`Peers::on_heartbeat`] has seen.
+    pub(crate) fn on_timestamp(&mut self, now: Now, node: &NodeId, wall_ms: u64, arrival: Arrival) {
+        if let Some(peer) = self.table.get_mut(node) {
+            peer.clock = Some(PeerClock::update(peer.clock, now, wall_ms, arrival));
+        }
+    }
+
+    /// Picks the members to ask for their clocks, those first that were asked longest ago.
+    pub(crate) fn take_probes(&mut self, now: Now, members: &Membership) -> Vec<NodeId> {
+        let due = |node: &NodeId| Some((self.table.get(node)?.clock?.due_probe(now.tick)?, *node));
+        let reachable = members.nodes().iter().filter(|node| self.is_reachable(now, node));
+        let due: BTreeSet<(Option<Tick>, NodeId)> = reachable.filter_map(due).collect();
+        let nodes: Vec<NodeId> = due.into_iter().take(MAX_PROBES).map(|(_, node)| node).collect();
+        for node in &nodes {
+            self.table
+                .get_mut(node)
+                .into_iter()
+                .flat_map(|peer| &mut peer.clock)
+                .for_each(|clock| clock.on_probe(now.tick));
+        }
+        nodes
+    }
+
     /// Records a new connection. Returns false if the table is full.
     pub(crate) fn connect(&mut self, now: Now, node: NodeId, is_member: bool) -> bool {
         if self.table.len() >= MAX_PEERS {
@@ -74,6 +122,7 @@ impl Peers {
     }
 
     pub(crate) fn disconnect(&mut self, node: &NodeId) {
+        self.collectors.remove(node);
         if let Some(peer) = self.table.get_mut(node) {
             peer.connected = false;
         }
@@ -125,7 +174,7 @@ impl Peers {
     pub(crate) fn is_reachable(&self, now: Now, node: &NodeId) -> bool {
         self.table.get(node).is_some_and(|peer| {
             let last = peer.heartbeat.map_or(peer.since, |(_, at)| at.max(peer.since));
-            peer.connected && now.tick.0.saturating_sub(last.0) < SILENCE
+            peer.connected && now.tick.0.saturating_sub(last.0) < self.silence()
         })
     }
 
@@ -171,15 +220,16 @@ impl Peers {
     /// The median of the validators' estimated wall clocks and this node's own.
     pub(crate) fn median_clock(&self, now: Now, validators: &[NodeId]) -> u64 {
         let mut clocks: Vec<u64> =
-            validators.iter().filter_map(|node| self.table.get(node)?.clock_ms(now)).collect();
+            validators.iter().filter_map(|node| Some(self.table.get(node)?.clock?.wall_ms(now))).collect();
         clocks.push(now.wall_ms);
-        clock::median(&clocks).unwrap_or(now.wall_ms)
+        median(&clocks).unwrap_or(now.wall_ms)
     }
 
     /// The clock offsets of the other reachable members from this node, in milliseconds.
     pub(crate) fn clock_offsets_ms(&self, now: Now, members: &Membership) -> Vec<(ValidatorIndex, i64)> {
         let offset = |(index, node): (ValidatorIndex, NodeId)| {
-            let ahead = i128::from(self.table.get(&node)?.clock_ms(now)?) - i128::from(now.wall_ms);
+            let clock = self.table.get(&node)?.clock.filter(PeerClock::is_confirmed)?;
+            let ahead = i128::from(clock.wall_ms(now)) - i128::from(now.wall_ms);
             Some((index, i64::try_from(ahead).unwrap_or(if ahead < 0 { i64::MIN } else { i64::MAX })))
         };
         let others = members.iter().filter(|(_, node)| *node != members.own_node());

@@ -9,12 +9,12 @@ mod epochs;
 mod sync;
 
 use crate::batches::{BatchFetcher, Batches};
-use crate::commit::{Sealing, WriteQueue};
+use crate::commit::{Collection, Sealing, WriteQueue};
 use crate::context::{Context, Step};
-use crate::event::{Admission, Class, LowSpace, Now, Recipient, Source, Ticket, Timer, WriteSeq};
+use crate::event::{Admission, LowSpace, Now, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
 use crate::message::{MAX_BLOCKS, Message};
-use crate::peers::HEARTBEAT;
+use crate::peers::{Arrival, HEARTBEAT};
 use crate::pool::Pool;
 use crate::propose::{BlockValidator, Progress, Proposer, Sources};
 use crate::relay::{Inbox, LoggedBlocks, Outbox};
@@ -45,6 +45,7 @@ pub(crate) struct Pipeline<S> {
     proposer: Proposer,
     validator: BlockValidator,
     sealing: Sealing,
+    collection: Collection,
     writes: WriteQueue,
     inbox: Inbox,
     logged: LoggedBlocks,
@@ -66,16 +67,19 @@ pub(crate) struct Pipeline<S> {
     is_root_abandoned: bool,
     /// The last epoch that was imposed on this replica.
     imposed: Option<Epoch>,
+    /// The period of the last heartbeat, and whether it reported a vote and a quorum.
+    last_beat: Option<(u128, bool, bool)>,
 }
 
 /// Construction and configuration.
 impl<S: Store> Pipeline<S> {
     pub(crate) fn new(
-        cx: Context<S>,
+        mut cx: Context<S>,
         now: Now,
         screening: Screening,
         (mempool, min_batch_bytes): (Limits, usize),
     ) -> Pipeline<S> {
+        cx.peers.sync_with(&mut cx.members);
         Pipeline {
             screening,
             pool: Pool::new(mempool),
@@ -84,6 +88,7 @@ impl<S: Store> Pipeline<S> {
             proposer: Proposer::new(now),
             validator: BlockValidator::default(),
             sealing: Sealing::new(cx.ledger.store().sealed_tip()),
+            collection: Collection::default(),
             writes: WriteQueue::default(),
             inbox: Inbox::default(),
             logged: LoggedBlocks::default(),
@@ -98,6 +103,7 @@ impl<S: Store> Pipeline<S> {
             abandoned: None,
             is_root_abandoned: false,
             imposed: None,
+            last_beat: None,
             cx,
         }
     }
@@ -266,7 +272,7 @@ impl<S: Store> Pipeline<S> {
         &mut self,
         step: &mut Step,
         source: Source,
-        content: Content,
+        (content, arrival): (Content, Arrival),
     ) -> Option<ValidatorIndex> {
         match content {
             Content::Transactions(list) => {
@@ -282,7 +288,7 @@ impl<S: Store> Pipeline<S> {
                 self.block_fetcher.on_header(&header);
                 self.on_blocks(step, source.node(), Vec::new());
             }
-            Content::Plain(message) => return self.on_plain_message(step, source.node(), *message),
+            Content::Plain(message) => return self.on_plain_message(step, source.node(), *message, arrival),
             Content::Engine(..)
             | Content::Recovery(..)
             | Content::Branch(_)
@@ -297,17 +303,16 @@ impl<S: Store> Pipeline<S> {
         step: &mut Step,
         from: NodeId,
         message: Message,
+        arrival: Arrival,
     ) -> Option<ValidatorIndex> {
         match message {
-            Message::Heartbeat(heartbeat) => return self.on_heartbeat(step, from, heartbeat),
+            Message::Heartbeat(heartbeat) => return self.on_heartbeat(step, from, (heartbeat, arrival)),
             Message::Shares { again, shares } => {
                 self.sealing.on_shares(&self.cx, step, from, again, shares);
                 self.seal_ready(step);
             }
             Message::Seals(seals) => {
-                for seal in seals {
-                    self.sealing.accept(seal).into_iter().for_each(|sealed| self.write_seal(step, sealed));
-                }
+                seals.into_iter().for_each(|seal| self.sealing.add_seal(seal));
                 self.seal_ready(step);
             }
             Message::Blocks(blocks) => self.on_blocks(step, from, blocks),
@@ -377,12 +382,21 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_peer_up(&mut self, step: &mut Step, node: NodeId) {
         if self.cx.peers.connect(step.now, node, self.cx.members.contains(&node)) {
-            self.send_heartbeat(step, node);
+            self.send_heartbeat(step, node, self.heartbeat(step.now));
         }
+        // What was lost with the old connection should not wait for a backoff.
+        self.pool.reset_backoff();
+        self.outbox.reset_backoff();
+    }
+
+    pub(crate) fn on_peer_collects(&mut self, node: NodeId) {
+        self.cx.peers.add_collector(node);
+        self.cx.peers.sync_with(&mut self.cx.members);
     }
 
     pub(crate) fn on_peer_down(&mut self, step: &mut Step, node: &NodeId) {
         self.cx.peers.disconnect(node);
+        self.cx.peers.sync_with(&mut self.cx.members);
         self.on_request_failed(step, node);
     }
 
@@ -395,6 +409,9 @@ impl<S: Store> Pipeline<S> {
             Timer::Heartbeat => self.on_heartbeat_timer(step),
             Timer::Gather => self.batches.flush_if_due(&self.cx, step, &mut self.pool),
             Timer::Due => self.proposer.on_due_timer(),
+            Timer::Seal => {
+                self.collection.on_timer(&self.cx, step, self.sealing.unsealed(), self.sealing.own_shares())
+            }
             // Every step checks whether to propose, and the replica handles the engine's timers.
             Timer::Propose | Timer::Engine(_) | Timer::Revalidate => {}
         }
@@ -407,7 +424,7 @@ impl<S: Store> Pipeline<S> {
             self.confirmed_at = Some(step.now.tick);
         }
         self.sealing.on_heartbeat();
-        if self.block_fetcher.last_progress().1 == self.sealed() {
+        if self.block_fetcher.last_progress().1 == self.sealed() && !Collection::is_active(&self.cx) {
             self.sealing.retransmit(step);
         }
         self.pool.on_heartbeat(&self.cx, step);
@@ -416,7 +433,7 @@ impl<S: Store> Pipeline<S> {
         self.execute_decided(step);
         self.outbox.retransmit(&self.cx.ledger, step, &self.inbox.take_missed_acks());
         step.effects.timers.push((Timer::Heartbeat, HEARTBEAT));
-        self.cx.peers.connected().for_each(|node| self.send_heartbeat(step, node));
+        self.send_heartbeats(step);
         self.block_fetcher.on_heartbeat(self.cx.ledger.tip().height, self.sealed());
         if self.block_fetcher.is_stalled() {
             self.fetch(step);
@@ -464,6 +481,10 @@ impl<S: Store> Pipeline<S> {
         self.proposer.set_due_timer(&self.cx, step, &self.pool);
     }
 
+    pub(crate) fn await_seal(&mut self, step: &mut Step) {
+        self.collection.await_seal(&self.cx, step, self.sealing.unsealed());
+    }
+
     /// Records the term and leader of a crash-fault group.
     pub(crate) fn on_leader(&mut self, step: &mut Step, term: u64, leader: Option<ValidatorIndex>) {
         self.is_leaderless = leader.is_none();
@@ -504,8 +525,7 @@ impl<S: Store> Pipeline<S> {
             self.batches.mark_executed(&self.cx, &block, &inlined);
             let outcome = self.execute(step, inlined);
             if let Some(share) = self.sign(outcome) {
-                let message = Message::Shares { again: false, shares: vec![share] };
-                step.send(Recipient::Validators, Class::Consensus, &message);
+                self.collection.send_share(&self.cx, step, block.header.proposer, share);
             }
             self.seal_ready(step);
         }
@@ -585,6 +605,7 @@ impl<S: Store> Pipeline<S> {
             if self.cx.members.own_index() == Some(sealed.header.proposer) {
                 step.effects.gossip.push(Message::SealedHeader(sealed.clone()));
             }
+            self.collection.on_sealed(&self.cx, step, &sealed);
             self.outbox.on_sealed(&self.cx.ledger, step, &sealed.seal);
         }
         self.confirmed_at = Some(step.now.tick);

@@ -273,6 +273,10 @@ impl Pool {
         }
     }
 
+    pub(crate) fn reset_backoff(&mut self) {
+        self.forwarder.reset_backoff();
+    }
+
     pub(crate) fn on_heartbeat<S>(&mut self, cx: &Context<S>, step: &mut Step) {
         self.forwarder.retransmit(cx, step, &self.mempool);
     }

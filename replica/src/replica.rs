@@ -210,6 +210,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 self.drive(step, self.pipeline.context().members.index_of(&node).map(Input::Disconnected));
             }
             Event::PeerProtocol(node, protocol) => self.on_peer_protocol(step, node, protocol),
+            Event::PeerCollects(node) => self.pipeline.on_peer_collects(node),
             Event::Discount(discounted) => self.set_discounted(discounted),
             Event::WasAbandoned => self.branches.lost = self.pipeline.abandoned().or(Some(0)),
             Event::ShardWasAbandoned => self.branches.doubts_shards |= self.is_shut_out(),
@@ -267,7 +268,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 self.pipeline.validator().set_verified(Vec::new());
             }
             other => {
-                let ahead = self.pipeline.on_message(step, source, other);
+                let ahead = self.pipeline.on_message(step, source, (other, message.arrival));
                 self.drive(step, ahead.map(Input::Ahead));
             }
         }
@@ -331,6 +332,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.follow_view(step);
         self.replay_deferred(step);
         self.run_engine(step);
+        self.pipeline.await_seal(step);
+        let settled = self.engine.as_ref().map(|engine| engine.get().settled()).unwrap_or_default();
+        self.pipeline.context().members.triage().advance(self.pipeline.sealed(), settled);
         self.report_suspects(step);
         self.publish_directory(step);
         self.update_branch(step);
@@ -355,9 +359,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.pipeline.on_leader(step, status.view, status.leader);
         }
         let pending = self.pipeline.has_work(step.now);
-        if engine.pending_changed(pending) {
-            self.drive(step, [Input::Pending(pending)]);
-        }
+        let collectors = self.pipeline.context().members.collectors();
+        let changes = [
+            engine.collectors_changed(collectors).then_some(Input::Collectors(collectors)),
+            engine.pending_changed(pending).then_some(Input::Pending(pending)),
+        ];
+        self.drive(step, changes.into_iter().flatten());
         let proposal = self.pipeline.propose(step);
         self.drive(step, proposal.map(|(turn, draft)| Input::Payload(turn, draft)));
         self.pipeline.set_due_timer(step);

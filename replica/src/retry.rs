@@ -16,6 +16,11 @@ const MAX_DOUBLINGS: u32 = 4;
 /// An outstanding request is abandoned after this long.
 const ABANDON_AFTER: Duration = Duration::from_secs(12);
 
+/// The delay before a retransmission that follows `earlier` others. It doubles twice.
+pub(crate) fn backed_off(first: Duration, earlier: u32) -> Duration {
+    first.saturating_mul(1 << earlier.min(2))
+}
+
 /// Outstanding requests and each peer's failure count.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {

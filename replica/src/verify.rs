@@ -1,14 +1,18 @@
-//! Verification of peer messages before a replica sees them: decoding, membership and signatures. It uses no
+//! Verification of peer messages before a replica sees them: decoding, membership and signatures. It borrows no
 //! replica state, so it can run on any thread.
 
 mod epochs;
 mod together;
+mod triage;
 
 pub use together::{Sent, verify_together};
+pub(crate) use triage::Triage;
+pub use triage::Triaged;
 
 use crate::branch::Branch;
 use crate::deferred::Early;
 use crate::message::{Message, split_epoch};
+use crate::peers::Arrival;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,8 +22,8 @@ use witan_ledger::Directory;
 use witan_ledger::configuration::SignedRecovery;
 use witan_types::{
     BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, GroupId, Header, Holders,
-    IdentifiedTransaction, NodeId, Outcome, Scheme, Seal, SealedBlock, SealedHeader, Signature, Signed,
-    TransactionError, ValidatorIndex, Wire,
+    IdentifiedTransaction, NodeId, Outcome, Scheme, Seal, SealedBlock, SealedHeader, Signature,
+    SignatureCounts, Signed, TransactionError, ValidatorIndex, Wire,
 };
 
 /// The reason for rejecting a message. It counts against the peer that sent it.
@@ -80,6 +84,7 @@ pub struct VerifiedMessage {
     /// The verifier's epoch, which the replica may have left since.
     pub(crate) epoch: Epoch,
     pub(crate) content: Content,
+    pub(crate) arrival: Arrival,
 }
 
 pub(crate) enum Content {
@@ -232,6 +237,7 @@ pub struct MessageVerifier {
     /// All epochs of the other groups. It replaces `others` in the verifiers that replicas make.
     directory: Option<Arc<Directory>>,
     engine: EngineVerify,
+    triage: Triage,
 }
 
 impl fmt::Debug for MessageVerifier {
@@ -252,6 +258,7 @@ impl MessageVerifier {
         let validators = Arc::new(validators.iter().copied().zip(indexes).collect());
         let others = Arc::new(others);
         MessageVerifier {
+            triage: Triage::new(E::KIND, &committee),
             instance,
             committee,
             validators,
@@ -259,6 +266,22 @@ impl MessageVerifier {
             directory: None,
             engine: verify_engine::<E>,
         }
+    }
+
+    /// Decides whether a one-way message from `from` is still worth verifying. A host may skip this step. If it does
+    /// not, it must pass all of a sender's one-way messages, in order.
+    pub fn triage(&self, from: &NodeId, bytes: &[u8]) -> Triaged {
+        match (self.validators.get(from), split_epoch(bytes)) {
+            (Some(member), (epoch, message)) if epoch == self.instance.epoch => {
+                self.triage.sort(*member, bytes, message)
+            }
+            _ => Triaged::NEEDED,
+        }
+    }
+
+    /// The number of validators' signatures in this epoch's messages, and of those that had to be verified.
+    pub fn signature_counts(&self) -> SignatureCounts {
+        self.committee.signature_counts()
     }
 
     /// Decodes and verifies a message that `from` sent directly, as opposed to forwarding it as gossip.

@@ -11,6 +11,7 @@ mod sim_epochs;
 mod sim_failover;
 mod sim_fairness;
 mod sim_moves;
+mod sim_overload;
 mod sim_pipeline;
 mod sim_planted_faults;
 mod sim_promises;

@@ -2,6 +2,7 @@
 
 use crate::crypto::{PublicKey, Scheme, Signature, Signed};
 use crate::ids::ValidatorIndex;
+use crate::verified::{SignatureCounts, VerifiedSignatures};
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -10,6 +11,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The most validators a group may have.
 pub const MAX_VALIDATORS: usize = 128;
+/// The size from which a group is *large*: it saves messages between all pairs of members, at some cost in latency.
+pub const LARGE_GROUP: usize = 16;
 
 /// The fault model of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
@@ -61,12 +64,16 @@ pub struct Committee {
     scheme: Scheme,
     /// Where signatures are noted that are to be verified later.
     claims: Option<Claims>,
+    cache: Option<VerifiedSignatures>,
 }
 
 /// What members are said to have signed, believed until all of it is verified together: that costs about half of verifying each
 /// signature by itself.
 #[derive(Clone, Debug, Default)]
-pub struct Claims(Arc<Mutex<Vec<Signed>>>);
+pub struct Claims(Arc<Mutex<Vec<Claimed>>>);
+
+/// Signatures, with the cache that learns them if they are valid.
+type Claimed = (Vec<Signed>, Option<VerifiedSignatures>);
 
 impl PartialEq for Claims {
     fn eq(&self, other: &Claims) -> bool {
@@ -79,18 +86,27 @@ impl Eq for Claims {}
 impl Claims {
     /// Whether all signatures noted until now are right. If not, whatever was believed for them has to be judged anew.
     pub fn are_right(&self, scheme: Scheme) -> bool {
-        scheme.are_all_valid(&mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+        let claimed = mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        // The messages of one batch often carry the same certificate.
+        let mut distinct: Vec<Signed> = claimed.iter().flat_map(|(items, _)| items).cloned().collect();
+        distinct.sort_unstable_by_key(|item| item.signature.0);
+        distinct.dedup();
+        let are_valid = scheme.are_all_valid(&distinct);
+        for (items, cache) in claimed.iter().filter(|_| are_valid) {
+            cache.iter().for_each(|cache| cache.learn(scheme, items));
+        }
+        are_valid
     }
 
-    fn note(&self, items: Vec<Signed>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(items);
+    fn note(&self, claimed: Claimed) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(claimed);
     }
 }
 
 impl Committee {
     /// A committee of these keys, in this order.
     pub fn new(keys: Vec<PublicKey>, faults: FaultModel) -> Committee {
-        Committee { keys: keys.into(), faults, scheme: Scheme::Ed25519, claims: None }
+        Committee { keys: keys.into(), faults, scheme: Scheme::Ed25519, claims: None, cache: None }
     }
 
     /// The same committee, its signatures judged under another scheme: for the simulator.
@@ -99,39 +115,51 @@ impl Committee {
         self
     }
 
+    /// The same committee, which skips the signatures in `cache` and adds those that it verifies.
+    #[must_use]
+    pub fn caching(self, cache: &VerifiedSignatures) -> Committee {
+        Committee { cache: Some(cache.clone()), ..self }
+    }
+
+    /// The totals of the committee's cache; zero without one.
+    pub fn signature_counts(&self) -> SignatureCounts {
+        self.cache.as_ref().map(VerifiedSignatures::counts).unwrap_or_default()
+    }
+
     /// The same committee, which believes whatever its members are said to have signed, and notes it in `claims`.
     #[must_use]
     pub fn believing(&self, claims: &Claims) -> Committee {
         Committee { claims: Some(claims.clone()), ..self.clone() }
     }
 
-    /// Another committee, believed if this one is.
+    /// Another committee, believed if this one is, and with this one's cache.
     #[must_use]
     pub fn believed_like_this(&self, other: &Committee) -> Committee {
-        Committee { claims: self.claims.clone(), ..other.clone() }
+        Committee { claims: self.claims.clone(), cache: self.cache.clone(), ..other.clone() }
     }
 
     /// Whether a member signed this.
     pub fn is_signed(&self, by: ValidatorIndex, message: &[u8], signature: &Signature) -> bool {
         let Some(key) = self.key(by) else { return false };
-        match &self.claims {
-            None => self.scheme.verify(key, message, signature),
-            Some(claims) => {
-                claims.note(vec![Signed { key: *key, message: message.to_vec(), signature: *signature }]);
-                true
-            }
-        }
+        self.first_wrong(vec![Signed { key: *key, message: message.to_vec(), signature: *signature }])
+            .is_none()
     }
 
     /// The place of the first wrong signature among these.
     fn first_wrong(&self, items: Vec<Signed>) -> Option<usize> {
-        match &self.claims {
-            None => self.scheme.verify_batch(&items).first().copied(),
-            Some(claims) => {
-                claims.note(items);
-                None
-            }
+        let (places, items): (Vec<usize>, Vec<Signed>) = match &self.cache {
+            Some(cache) => cache.unknown(self.scheme, items).into_iter().unzip(),
+            None => items.into_iter().enumerate().unzip(),
+        };
+        if let Some(claims) = &self.claims {
+            claims.note((items, self.cache.clone()));
+            return None;
         }
+        let wrong = self.scheme.verify_batch(&items).first().and_then(|at| places.get(*at)).copied();
+        if let Some(cache) = self.cache.as_ref().filter(|_| wrong.is_none()) {
+            cache.learn(self.scheme, &items);
+        }
+        wrong
     }
 
     /// How signatures of this committee are judged.
@@ -147,6 +175,11 @@ impl Committee {
     /// Number of validators, n.
     pub fn size(&self) -> usize {
         self.keys.len()
+    }
+
+    /// Whether the group has at least [`LARGE_GROUP`] members.
+    pub fn is_large(&self) -> bool {
+        self.size() >= LARGE_GROUP
     }
 
     /// The validators' places, ascending.

@@ -65,6 +65,7 @@ pub mod merkle_list;
 pub mod schema;
 pub mod seal;
 pub mod transaction;
+mod verified;
 pub mod view;
 
 pub use account::Account;
@@ -83,4 +84,5 @@ pub use ids::{BlockId, ChainId, Epoch, GroupId, Height, NodeId, TxId, ValidatorI
 pub use lookup::Lookup;
 pub use seal::{Outcome, Seal, SealShare, SealedBlock, SealedHeader};
 pub use transaction::{Check, Key, Op, SignedTransaction, Transaction, TransactionError};
+pub use verified::{SignatureCounts, VerifiedSignatures};
 pub use view::View;

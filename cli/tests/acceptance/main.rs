@@ -43,6 +43,7 @@ mod moves;
 mod network;
 mod operator_input;
 mod outcome;
+mod overload;
 mod positions;
 mod probes;
 mod proofs;

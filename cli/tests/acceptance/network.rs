@@ -50,6 +50,13 @@ pub(crate) fn on_four_validators(engine: EngineKind, story: impl AsyncFn(&mut Te
     tell_story(Spec { engine, permissioned, port_base, ..Spec::default() }, story);
 }
 
+/// Runs a case on four validators that produce at most two blocks a second.
+pub(crate) fn with_slow_blocks(engine: EngineKind, case: impl AsyncFn(&mut Testnet)) {
+    let (slot, block_time) = (Slot::take(), Duration::from_millis(500));
+    let (permissioned, port_base) = (needs_permission(engine), slot.port_base());
+    tell_story(Spec { engine, permissioned, port_base, block_time, ..Spec::default() }, case);
+}
+
 /// Tells a story of four validators in three groups: the first under `engine`, the others under the other two.
 pub(crate) fn in_three_groups(engine: EngineKind, story: impl AsyncFn(&mut Testnet)) {
     let slot = Slot::take();

@@ -9,6 +9,7 @@
 //! follows:
 //!
 //! - Votes are broadcast, so every member forms certificates itself, at the cost of a quadratic number of messages.
+//!   In a large group, the round's leader and the next one [collect](crate::fanout) them instead.
 //! - Order votes, from AIP-89 of the Aptos project, finalize a block without waiting for the next one.
 //! - Leader rotation skips members that keep failing, an idea from DiemBFT v4 ("State Machine Replication in the Diem
 //!   Blockchain", 2021, section 4.4).
@@ -77,10 +78,12 @@
 //! | `voting.rs`, `tally.rs` | proposing, voting and timing out; counting votes and detecting equivocation |
 //! | `pacemaker.rs` | round and retransmission timers |
 //! | `reputation.rs`, `slow_leaders.rs` | leader selection; shorter timeouts for slow leaders |
+//! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
 
 pub mod certificate;
+mod collection;
 mod faults;
 pub mod message;
 mod pacemaker;
@@ -104,8 +107,10 @@ pub use tally::ROUND_WINDOW;
 use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verdict, Verified,
 };
+use crate::fanout::{Backoff, Fanout};
 use crate::pacing::Doubts;
 use crate::planted::Planted;
+use crate::statement::{Settled, Statement};
 use crate::tree::{Kept, Place, Tree};
 use crate::verify::Accused;
 use faults::{SafetyRules, Verifier};
@@ -161,6 +166,8 @@ pub struct HotStuff {
     proposals: BTreeMap<(Round, ValidatorIndex), (BlockId, Signed)>,
     accused: Accused,
     doubts: Doubts,
+    fanout: Fanout,
+    backoff: Backoff,
     slow_leaders: slow_leaders::SlowLeaders,
     sync: Sync,
     running: Running,
@@ -199,6 +206,14 @@ impl Engine for HotStuff {
         message.blocks()
     }
 
+    fn statement(bytes: &[u8]) -> Option<Statement> {
+        collection::statement(bytes)
+    }
+
+    fn settled(&self) -> Settled {
+        collection::settled(&self.state)
+    }
+
     fn step(&mut self, now: Tick, input: Input<HotStuff>) -> Outputs<HotStuff> {
         self.now = now;
         match input {
@@ -218,6 +233,11 @@ impl Engine for HotStuff {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.greet(To::One(member)),
             Input::Leaving => {} // Its turn is a round long.
+            Input::Collectors(collectors) => {
+                for member in self.fanout.set_collectors(collectors) {
+                    self.resend(To::One(member));
+                }
+            }
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
@@ -310,6 +330,8 @@ impl HotStuff {
             proposals: BTreeMap::new(),
             accused: Accused::default(),
             doubts: Doubts::default(),
+            fanout: Fanout::new(&setup.committee, setup.me),
+            backoff: Backoff::default(),
             slow_leaders: slow_leaders::SlowLeaders::default(),
             sync: Sync::default(),
             running: Running::default(),
@@ -321,7 +343,7 @@ impl HotStuff {
         };
         engine.restore(records);
         engine.greet(To::All);
-        engine.resend();
+        engine.resend(To::All);
         let outputs = engine.settle();
         (engine, outputs)
     }
@@ -426,6 +448,7 @@ impl HotStuff {
         let round = self.state.round();
         if round != self.entered {
             self.entered = round;
+            self.backoff.on_progress();
             match self.state.opening_tc() {
                 Some(tc) => self.doubts.failed(self.leader(tc.round)),
                 None => {
@@ -495,7 +518,7 @@ impl HotStuff {
 
     /// Says what was just signed, and counts it once the state that holds it is durable.
     fn promise(&mut self, message: Message) {
-        self.out.send.push((To::All, message.clone()));
+        self.send_signed(&message);
         if self.rules.is_saved(&message) {
             self.unsaved = true;
             self.own_unsaved.push(message);

@@ -2,7 +2,7 @@
 
 use super::HotStuff;
 use super::certificate::Round;
-use crate::engine::Tick;
+use crate::engine::{Tick, To};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::ValidatorIndex;
 
@@ -58,7 +58,7 @@ impl HotStuff {
             // The cap on time-outs is safe: only certificates advance rounds, so members are never further apart than a
             // message.
             let (leader, failures) = (self.leader(round), self.state.consecutive_timeouts());
-            let patience = self.doubts.patience(&self.setup, round, leader, failures);
+            let patience = self.doubts.patience(&self.setup, round, (leader, &self.fanout), failures);
             let limit = self.slow_leaders.limit(&self.setup, round, leader, failures);
             self.out.timers.push((Timer::Round(round), limit.map_or(patience, |limit| limit.min(patience))));
         }
@@ -77,9 +77,9 @@ impl HotStuff {
 
     fn set_resend_timer(&mut self, round: Round) {
         self.running.resend = Some(round);
-        // A time-out is said again at the base rate, never backed off, so that members that come back hear it soon.
-        let wait =
+        let shortest =
             if self.state.has_timed_out() { self.setup.base_timeout } else { self.setup.base_timeout / 2 };
+        let wait = self.backoff.stretch(&self.setup, &self.fanout, shortest);
         self.out.timers.push((Timer::Resend(round), wait));
     }
 
@@ -89,7 +89,8 @@ impl HotStuff {
                 self.time_out()
             }
             Timer::Resend(round) if self.running.resend == Some(round) && round == self.state.round() => {
-                self.resend();
+                self.resend(To::All);
+                self.backoff.on_retransmission();
                 self.set_resend_timer(round);
             }
             Timer::Fetch => self.ask_again(),

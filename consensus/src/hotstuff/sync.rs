@@ -161,7 +161,7 @@ impl HotStuff {
     }
 
     /// Says again what was said in this round and may be lost. It is on disk, or goes there before this leaves.
-    pub(super) fn resend(&mut self) {
+    pub(super) fn resend(&mut self, to: To) {
         let (state, round) = (&self.state, self.state.round());
         let timeout =
             state.last_timeout.clone().filter(|timeout| timeout.round == round).map(Message::Timeout);
@@ -174,9 +174,9 @@ impl HotStuff {
             Some(Message::Proposal(last.with(Arc::clone(&kept.block))))
         });
         let again = [proposal, vote, order_vote.map(Message::OrderVote), timeout];
-        self.out.send.extend(again.into_iter().flatten().map(|message| (To::All, message)));
+        self.out.send.extend(again.into_iter().flatten().map(|message| (to, message)));
         if must_ask {
-            self.say_hello(To::All);
+            self.say_hello(to);
         }
     }
 }

@@ -204,10 +204,10 @@ impl HotStuff {
             Counted::New if vote.round > self.state.high_qc.round => {
                 let quorum = self.setup.committee.quorum();
                 let Vote { round, block, .. } = *vote;
-                let certified = self.votes.certify(round, block, quorum);
-                certified
-                    .into_iter()
-                    .for_each(|signatures| self.on_qc(QuorumCertificate { round, block, signatures }));
+                if let Some(signatures) = self.votes.certify(round, block, quorum) {
+                    self.on_qc(QuorumCertificate { round, block, signatures });
+                    self.announce(block, None);
+                }
             }
             Counted::Conflicts(first) => {
                 self.accuse_votes(from, Kind::Vote, "two votes in a round", &first, vote)
@@ -230,6 +230,7 @@ impl HotStuff {
                     (round > known).then(|| self.order_votes.certify(round, block, quorum)).flatten();
                 let order = certified.map(|signatures| OrderCertificate { round, block, signatures });
                 if let Some(order) = order {
+                    self.announce(block, Some(&order));
                     self.on_order_certificate(order);
                 }
             }

@@ -1,6 +1,6 @@
 //! What members tell each other, and the stateless judgement of it.
 
-use super::certificate::{FinalCertificate, Kind, point};
+use super::certificate::{FinalCertificate, Kind, PreparedCertificate, point};
 use super::faults::Verifier;
 use super::leader_of;
 use super::reports::{MAX_NEW_VIEW_BYTES, MAX_VIEW_CHANGE_BYTES, NewView, ViewChange};
@@ -35,6 +35,8 @@ pub enum Message {
     Blocks(Blocks),
     /// The other answer: not held. The sender's tree starts at this height.
     Gone(Height),
+    /// The prepares that a leader has collected. Releases up to 0.1.1 cannot decode it, and are never sent it.
+    Prepared(PreparedCertificate),
 }
 
 /// A prepare or a commit, by the message it stands in.
@@ -162,6 +164,7 @@ impl Message {
             Message::ViewChange(view_change) => view_change.verify(verifier, from),
             Message::NewView(new_view) => new_view.verify(verifier),
             Message::Final(certificate) => certificate.verify(verifier),
+            Message::Prepared(certificate) => certificate.verify(verifier),
             Message::Blocks(blocks) => blocks.verify(verifier.instance, verify_block),
             Message::Hello(_) | Message::Fetch(_) | Message::Gone(_) => Ok(()),
         }
@@ -177,6 +180,7 @@ impl Message {
             | Message::ViewChange(_)
             | Message::NewView(_)
             | Message::Final(_)
+            | Message::Prepared(_)
             | Message::Hello(_)
             | Message::Fetch(_)
             | Message::Gone(_) => Vec::new(),

@@ -13,6 +13,7 @@
 //!   latest one that is sealed and durable in the local ledger.
 //! - The leader rotates every [`TURN_HEIGHTS`] heights within a view ([`leader_of`]), so a slow leader delays the group
 //!   only for its turn.
+//! - In a large group, the leader [collects](crate::fanout) prepares and commits, and broadcasts their certificates.
 //! - View timers run only while there is work, so an idle group is quiet.
 //!
 //! # Normal case
@@ -84,10 +85,12 @@
 //! | `voting.rs`, `tally.rs` | the three phases; counting votes and detecting equivocation |
 //! | `view_change.rs`, `window.rs` | leaving and entering views; the voting window and the report that covers it |
 //! | `pacemaker.rs`, `turns.rs` | leader rotation and timers; time limits on a leader's turn |
+//! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
 
 pub mod certificate;
+mod collection;
 mod faults;
 pub mod message;
 mod pacemaker;
@@ -115,9 +118,11 @@ pub use voting::IN_FLIGHT;
 use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verdict, Verified,
 };
+use crate::fanout::{Backoff, Fanout};
 use crate::fetch::Fetching;
 use crate::pacing::{Doubts, RateLimit};
 use crate::planted::Planted;
+use crate::statement::{Settled, Statement};
 use crate::tree::{Kept, Place, Tree};
 use crate::verify::Accused;
 use faults::{SafetyRules, Verifier};
@@ -182,6 +187,10 @@ pub struct Pbft {
     held: BTreeMap<Height, Held>,
     prepares: Votes,
     commits: Votes,
+    /// The view's prepared certificates that collectors have sent, within the window.
+    prepared: BTreeMap<Height, PreparedCertificate>,
+    fanout: Fanout,
+    backoff: Backoff,
     /// The last view change of each member.
     view_changes: BTreeMap<ValidatorIndex, ViewChange>,
     /// Views given up since a block was decided.
@@ -228,6 +237,14 @@ impl Engine for Pbft {
         message.blocks()
     }
 
+    fn statement(bytes: &[u8]) -> Option<Statement> {
+        collection::statement(bytes)
+    }
+
+    fn settled(&self) -> Settled {
+        self.settled_votes()
+    }
+
     fn step(&mut self, now: Tick, input: Input<Pbft>) -> Outputs<Pbft> {
         self.pass_time(now);
         match input {
@@ -247,6 +264,11 @@ impl Engine for Pbft {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.greet(To::One(member)),
             Input::Leaving => {} // The next turn has another leader anyway.
+            Input::Collectors(collectors) => {
+                for member in self.fanout.set_collectors(collectors) {
+                    self.resend(To::One(member));
+                }
+            }
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
@@ -340,6 +362,9 @@ impl Pbft {
             held: BTreeMap::new(),
             prepares: Votes::default(),
             commits: Votes::default(),
+            prepared: BTreeMap::new(),
+            fanout: Fanout::new(&setup.committee, setup.me),
+            backoff: Backoff::default(),
             view_changes: BTreeMap::new(),
             failures: 0,
             doubts: Doubts::default(),
@@ -356,7 +381,7 @@ impl Pbft {
         };
         engine.restore(records);
         engine.greet(To::All);
-        engine.resend();
+        engine.resend(To::All);
         let outputs = engine.settle();
         (engine, outputs)
     }
@@ -419,6 +444,7 @@ impl Pbft {
             Message::Fetch(fetch) => self.on_fetch(from, fetch),
             Message::Blocks(blocks) => self.fetching.take(blocks),
             Message::Gone(height) => self.on_gone(height),
+            Message::Prepared(certificate) => self.on_prepared(certificate),
         }
     }
 
@@ -483,6 +509,9 @@ impl Pbft {
 
     /// Leaves behind what belonged to heights up to a decided block.
     fn stand_at(&mut self, decided: Place, proof: FinalCertificate) {
+        if decided.height > self.decided.height {
+            self.backoff.on_progress();
+        }
         (self.decided, self.last_final) = (decided, proof);
         self.emitted = self.emitted.max(decided.height);
         self.target.take_if(|target| target.block.height <= decided.height);
@@ -490,6 +519,7 @@ impl Pbft {
         self.chosen = self.chosen.split_off(&next);
         self.accepted = self.accepted.split_off(&next);
         self.held = self.held.split_off(&next);
+        self.prepared = self.prepared.split_off(&next);
         self.failures = 0;
         self.restore_accepted();
         self.forget_votes();
@@ -533,7 +563,7 @@ impl Pbft {
     fn promise(&mut self, record: Record, said: Message, counted: Message) -> Seq {
         let seq = self.write(record);
         self.own.push_back((seq, counted));
-        self.out.send.push((To::All, said));
+        self.send_signed(said);
         seq
     }
 

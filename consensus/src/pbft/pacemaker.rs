@@ -2,7 +2,7 @@
 
 use super::Pbft;
 use super::rules::View;
-use crate::engine::Tick;
+use crate::engine::{Tick, To};
 use crate::pacing::{backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(super) struct Running {
     /// The view, the newest final block known then, and the newest decided.
     progress: Option<(View, Height, Height)>,
     pub(super) new_view: Option<View>,
-    resend: Option<(View, Height)>,
+    pub(super) resend: Option<(View, Height)>,
     /// Whether the fetch timer runs.
     pub(super) fetch: bool,
 }
@@ -134,7 +134,7 @@ impl Pbft {
 
     /// The height of the newest block known to be final, held or not. Whoever only lacks blocks that the view brought has no reason to
     /// leave it, and if it did, would take no part until the others follow.
-    fn newest_final(&self) -> Height {
+    pub(super) fn newest_final(&self) -> Height {
         self.target.as_ref().map_or(self.decided.height, |target| target.block.height)
     }
 
@@ -144,15 +144,16 @@ impl Pbft {
             return Duration::ZERO;
         }
         let leader = self.leader(self.decided.height.saturating_add(1));
-        let timeout = self.doubts.patience(&self.setup, self.promises.view, leader, self.failures);
+        let timeout =
+            self.doubts.patience(&self.setup, self.promises.view, (leader, &self.fanout), self.failures);
         self.left_for_slow_leader().map_or(timeout, |left| left.min(timeout))
     }
 
     fn set_resend_timer(&mut self, here: (View, Height)) {
         self.running.resend = Some(here);
-        // A view change is said again at the base rate, never backed off, so that members that come back hear it soon.
         let base = self.setup.base_timeout;
-        let wait = if self.promises.is_active() { base / 2 } else { base };
+        let shortest = if self.promises.is_active() { base / 2 } else { base };
+        let wait = self.backoff.stretch(&self.setup, &self.fanout, shortest);
         self.out.timers.push((Timer::Resend(here.0, here.1), wait));
     }
 
@@ -168,7 +169,8 @@ impl Pbft {
             Timer::Resend(view, height)
                 if self.running.resend == Some((view, height)) && here == (view, height) =>
             {
-                self.resend();
+                self.resend(To::All);
+                self.backoff.on_retransmission();
                 self.set_resend_timer(here);
             }
             Timer::Fetch => self.ask_again(),

@@ -115,16 +115,16 @@ impl Pbft {
     }
 
     /// Says again what was said in this view and may be lost. It is on disk, or goes there before this leaves.
-    pub(super) fn resend(&mut self) {
+    pub(super) fn resend(&mut self, to: To) {
         if let Some(asked) = self.promises.open_view_change() {
             if !self.is_report_truncated() {
-                self.out.send.push((To::All, Message::ViewChange(asked.clone())));
+                self.out.send.push((to, Message::ViewChange(asked.clone())));
             }
             return;
         }
         let above = self.promises.slots.range(self.decided.height.saturating_add(1)..);
         let again: Vec<Message> = above.flat_map(|(_, slot)| self.given(slot)).collect();
-        self.out.send.extend(again.into_iter().map(|message| (To::All, message)));
+        self.out.send.extend(again.into_iter().map(|message| (to, message)));
     }
 
     /// What was given at a height in this view.

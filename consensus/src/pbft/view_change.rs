@@ -102,17 +102,14 @@ impl Pbft {
     /// Makes the new view, if a quorum asks for it and it is this member's to make.
     fn try_new_view(&mut self) {
         let view = self.promises.view;
-        let asking: BTreeMap<ValidatorIndex, ViewChange> = self
-            .view_changes
-            .iter()
-            .filter(|(_, change)| change.view == view)
-            .map(|(from, change)| (*from, change.clone()))
-            .collect();
-        if self.promises.is_active() || asking.len() < self.setup.committee.quorum() {
+        let asking = || self.view_changes.iter().filter(|(_, change)| change.view == view);
+        if self.promises.is_active() || asking().count() < self.setup.committee.quorum() {
             return;
         }
-        let Some(start) = asking.values().map(|change| change.decided.point()).max() else { return };
+        let Some(start) = asking().map(|(_, change)| change.decided.point()).max() else { return };
         if NewView::maker(view, start, self.setup.committee.size()) == self.setup.me {
+            let asking: BTreeMap<ValidatorIndex, ViewChange> =
+                asking().map(|(from, change)| (*from, change.clone())).collect();
             let made = NewView::sign(&self.setup.instance, &self.setup.key, view, &asking);
             if let Some(new_view) = made {
                 self.enter(new_view, true);
@@ -149,6 +146,7 @@ impl Pbft {
         let view = self.promises.view;
         self.accepted.clear();
         self.chosen.clear();
+        self.prepared.clear();
         self.held.retain(|_, held| held.view >= view);
         self.wanted = None;
         self.forget_votes();

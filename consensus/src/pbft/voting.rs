@@ -5,7 +5,7 @@ use super::message::{Message, PrePrepare, Prepare, Vote, WINDOW};
 use super::rules::{Link, Point};
 use super::state::{Commit, Record, Recorded};
 use super::tally::{Counted, VIEW_WINDOW};
-use super::{Finality, Held, Pbft, Target};
+use super::{FinalCertificate, Finality, Held, Pbft, Target};
 use crate::engine::{Draft, To, Turn, Verdict};
 use crate::tree::Kept;
 use std::sync::Arc;
@@ -186,7 +186,9 @@ impl Pbft {
                 is_committed_below = true;
                 continue;
             }
-            let signatures = self.prepares.certify(view, Point { height, id }, quorum);
+            let block = Point { height, id };
+            let signatures =
+                self.prepares.certify(view, block, quorum).or_else(|| self.collected(view, block));
             let may_commit =
                 self.rules.may_commit(view, view, is_committed_below) && self.may_vote_at(height);
             is_committed_below = false;
@@ -200,6 +202,7 @@ impl Pbft {
     fn commit(&mut self, certificate: PreparedCertificate) {
         let (view, block) = (certificate.view, point(&certificate.header));
         let vote = Vote::sign(&self.setup.instance, &self.setup.key, Kind::Commit, view, block);
+        self.announce(view, block.height, || Message::Prepared(certificate.clone()));
         let said = Message::Commit(vote.clone());
         let commit = Commit { certificate, vote };
         let seq = self.promise(Record::Commit(commit.clone()), said.clone(), said);
@@ -222,6 +225,11 @@ impl Pbft {
             if let Some(signatures) = self.commits.certify(vote.view, vote.block, quorum) {
                 let holders = signatures.signers;
                 let finality = Finality::Commits(vote.view, signatures);
+                if let Some(header) = self.header(vote.block.id).filter(|it| it.height > self.newest_final())
+                {
+                    let certificate = || FinalCertificate { header, finality: finality.clone() };
+                    self.announce(vote.view, vote.block.height, || Message::Final(certificate()));
+                }
                 self.aim_for(Target { block: vote.block, holders, finality });
             }
         }
@@ -244,7 +252,7 @@ impl Pbft {
         counted
     }
 
-    fn count(&mut self, kind: Kind, from: ValidatorIndex, vote: &Vote) -> Option<Counted> {
+    pub(super) fn count(&mut self, kind: Kind, from: ValidatorIndex, vote: &Vote) -> Option<Counted> {
         let (view, height) = (vote.view, vote.block.height);
         let oldest = self.decided.height.saturating_sub(KEPT_HEIGHTS);
         let newest = self.window_end().saturating_add(WINDOW as Height);

@@ -39,6 +39,7 @@ impl WriteAheadRules for Pbft {
             Message::ViewChange(change) => given.view_changes.contains(&change.view),
             Message::NewView(new_view) => given.new_views.contains(&new_view.view),
             Message::Final(_)
+            | Message::Prepared(_)
             | Message::Hello(_)
             | Message::Fetch(_)
             | Message::Blocks(_)

@@ -208,7 +208,7 @@ impl Engine for Raft {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.look_for_leader(member),
             Input::Leaving => self.hand_over(),
-            Input::Disconnected(_) | Input::View(_) => {}
+            Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) => {}
         }
         self.settle()
     }

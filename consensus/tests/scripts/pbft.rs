@@ -42,6 +42,7 @@ impl Told for Pbft {
             Message::ViewChange(_) => "viewchange",
             Message::NewView(_) => "newview",
             Message::Final(_) => "final",
+            Message::Prepared(_) => "prepared",
             Message::Hello(_) => "hello",
             Message::Fetch(_) => "fetch",
             Message::Blocks(_) => "blocks",
@@ -56,6 +57,7 @@ impl Told for Pbft {
             Message::Commit(it) => Some(it.view),
             Message::ViewChange(it) => Some(it.view),
             Message::NewView(it) => Some(it.view),
+            Message::Prepared(it) => Some(it.view),
             Message::Final(_)
             | Message::Hello(_)
             | Message::Fetch(_)
@@ -70,6 +72,7 @@ impl Told for Pbft {
             Message::Prepare(it) => Some(it.vote.block.height),
             Message::Commit(it) => Some(it.block.height),
             Message::Final(it) => Some(it.header.height),
+            Message::Prepared(it) => Some(it.header.height),
             Message::ViewChange(_)
             | Message::NewView(_)
             | Message::Hello(_)
@@ -97,6 +100,7 @@ impl Told for Pbft {
                 let known = known(&it.decided, &it.prepared, names);
                 format!("v{} of {}: {known}", it.view, authors(it))
             }
+            Message::Prepared(it) => format!("v{} {}", it.view, names.of(it.header.id())),
             Message::Final(it) => names.of(it.header.id()).to_owned(),
             Message::Hello(it) => format!("v{} decided {}", it.view, it.decided),
             Message::Fetch(it) => format!("{} above {}", names.of(it.block), it.above),

@@ -9,8 +9,9 @@ use crate::store::Store;
 use crate::two_phase::{PREPARE_BYTES, Place};
 use std::collections::BTreeMap;
 use witan_types::block::MAX_PAYLOAD_BYTES;
+use witan_types::codec::encoded_length;
 use witan_types::genesis::Parameters;
-use witan_types::{BatchName, GroupId, IdentifiedTransaction, Key, Op};
+use witan_types::{BatchName, GroupId, HeldBatch, IdentifiedTransaction, Key, Op};
 
 /// A transaction that loads more than this goes last in its block. Execution lets the last one exceed the budget by any amount.
 const LAST_LOAD: usize = LOAD_BUDGET / 4;
@@ -167,8 +168,27 @@ impl<'a, S: Store> Budget<'a, S> {
         transactions: &[IdentifiedTransaction],
         parts: usize,
     ) -> Fit {
+        self.charge_named((name, 0), transactions, parts)
+    }
+
+    /// Like [`Budget::charge_batch`], and also charges the certificate, which the proposal carries in full.
+    pub fn charge_certified(
+        &mut self,
+        held: &HeldBatch,
+        transactions: &[IdentifiedTransaction],
+        parts: usize,
+    ) -> Fit {
+        self.charge_named((&held.name, encoded_length(held)), transactions, parts)
+    }
+
+    fn charge_named(
+        &mut self,
+        (name, certificate_bytes): (&BatchName, usize),
+        transactions: &[IdentifiedTransaction],
+        parts: usize,
+    ) -> Fit {
         let (mut used, mut loaded) = (self.used.clone(), Vec::new());
-        used.bytes += (name.bytes as usize).div_ceil(BATCH_DISCOUNT);
+        used.bytes += (name.bytes as usize).div_ceil(BATCH_DISCOUNT) + certificate_bytes;
         used.payload += name.bytes as usize;
         let is_first = self.used.bytes == 0 && name.bytes as usize <= self.max_bytes;
         if !is_first && !used.is_within(self.max_bytes, parts) {

@@ -4,7 +4,7 @@ use crate::api::backend::NodeBackend;
 use metrics::gauge;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witan_p2p::MAX_SUSPICION;
 use witan_rpc::server::Backend as _;
 use witan_storage::Storage;
@@ -30,6 +30,7 @@ pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free
         sampler.slots(&backend);
         moves(&backend);
         refusal(&backend);
+        queues(&backend);
         disk(&storage, min_free_bytes);
         process.collect();
         tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -96,6 +97,12 @@ fn refusal(backend: &NodeBackend) {
     let space = backend.disk.space();
     gauge!("witan_disk_refuse_below_bytes").set(space.threshold as f64);
     gauge!("witan_refusing_writes").set(u8::from(space.is_low || !space.groups.is_empty()));
+}
+
+fn queues(backend: &NodeBackend) {
+    let ages = backend.shared.backlog().ages(Instant::now());
+    gauge!("witan_queue_age_seconds", "queue" => "messages").set(ages.messages);
+    gauge!("witan_queue_age_seconds", "queue" => "transactions").set(ages.transactions);
 }
 
 fn disk(storage: &Storage, min_free_bytes: u64) {

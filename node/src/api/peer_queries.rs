@@ -93,6 +93,13 @@ impl NodeBackend {
             QueryKind::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
             QueryKind::Search(search) => self.answer_search(group, &search).await,
             QueryKind::Space => Answer::LowSpace(self.disk.space().is_low),
+            QueryKind::SpaceWhileLow => {
+                let is_validator =
+                    self.stores.topology.directory.get().validators().iter().any(|it| it.node == from);
+                let mut space = self.disk.space();
+                space.report(from, Some(is_validator));
+                Answer::LowSpace(space.is_low)
+            }
             QueryKind::Stamps(id, reads) => {
                 let stamps = self.expensive.run(|| Ok(self.final_stamps(group, &id, &reads))).await;
                 stamps.map_or(Answer::Busy, Answer::Stamps)

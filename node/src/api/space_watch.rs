@@ -11,6 +11,7 @@ use tokio::runtime::Runtime;
 use tokio::time::sleep;
 use witan_replica::event::LowSpace;
 use witan_storage::Storage;
+use witan_types::committee::LARGE_GROUP;
 
 const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -83,6 +84,7 @@ async fn limit_compactions(storage: Storage, config: Config) {
     }
 }
 
+/// The validators of a large network poll only while any is low, which they learn from that node's own polls.
 async fn poll_validators(backend: Arc<NodeBackend>) {
     let backend = &*backend;
     loop {
@@ -91,15 +93,24 @@ async fn poll_validators(backend: Arc<NodeBackend>) {
         let (mut polls, mut absent) = (Vec::new(), BTreeSet::new());
         // A follower need not be connected to every validator.
         let is_validator = directory.validators().iter().any(|it| it.node == backend.node);
+        let is_large = is_validator && directory.validators().len() >= LARGE_GROUP;
+        let (is_quiet, is_low_here) = {
+            let space = backend.disk.space();
+            (is_large && !space.has_reports(), space.is_low)
+        };
         for node in directory.validators().iter().map(|it| it.node).filter(|node| *node != backend.node) {
             let peer = peers.iter().find(|peer| peer.node == node);
             if is_validator && peer.is_none() {
                 absent.insert(node);
             }
+            if is_quiet {
+                continue;
+            }
             // Older releases penalize the query.
             let understands = peer.is_some_and(|peer| peer.outcomes);
             polls.push(async move {
-                let is_low = if understands { backend.remote.is_low_on_space(node).await } else { None };
+                let is_low =
+                    if understands { backend.remote.is_low_on_space(node, is_low_here).await } else { None };
                 backend.disk.space().report(node, is_low);
             });
         }

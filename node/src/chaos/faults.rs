@@ -6,6 +6,7 @@ use crate::os::clock::Clock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tokio::sync::Notify;
 use witan_p2p::{Cut, Line, Network};
 use witan_replica::attack::Attack;
 use witan_types::{GroupId, NodeId};
@@ -69,6 +70,7 @@ pub(crate) struct Faults {
     disk: Arc<DiskWatch>,
     network: Network,
     staged: Mutex<List>,
+    added: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -79,7 +81,7 @@ struct List {
 
 impl Faults {
     pub(crate) fn new(clock: Clock, script: Arc<Script>, disk: Arc<DiskWatch>, network: Network) -> Faults {
-        Faults { clock, script, disk, network, staged: Mutex::default() }
+        Faults { clock, script, disk, network, staged: Mutex::default(), added: Notify::new() }
     }
 
     /// Activates a fault until it is cleared or expires. Returns its id, or `None` if too many are active.
@@ -94,6 +96,7 @@ impl Faults {
         let until = lasts.map(|lasts| Instant::now() + lasts);
         list.items.push(ActiveFault { id, fault, until });
         self.apply(&list);
+        self.added.notify_one();
         Some(id)
     }
 
@@ -110,6 +113,9 @@ impl Faults {
     /// Clears expired faults for the node's lifetime.
     pub(crate) async fn expire_faults(&self) {
         loop {
+            if self.lock().items.is_empty() {
+                self.added.notified().await;
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
             let now = Instant::now();
             self.end(|staged| staged.until.is_some_and(|until| until <= now));

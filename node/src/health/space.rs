@@ -34,6 +34,11 @@ impl Space {
         self.is_low = free_bytes < if self.is_low { self.resume_bytes() } else { threshold };
     }
 
+    /// Whether any node has reported low space.
+    pub(crate) fn has_reports(&self) -> bool {
+        !self.reports.is_empty()
+    }
+
     /// Records a node's answer. One that falls silent stays low, since a full disk may have stopped it.
     pub(crate) fn report(&mut self, node: NodeId, is_low: Option<bool>) {
         if is_low.unwrap_or_else(|| self.reports.contains_key(&node)) {

@@ -3,11 +3,11 @@
 //! While the CPU is busy, a reader waits a bounded time for its batch to fill. Once the CPU is idle, or while items
 //! arrive one at a time, it takes the batch immediately.
 
-use crate::ingress::inbound::fair_order::FairOrder;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+use witan_replica::host::inbound::FairOrder;
 use witan_types::NodeId;
 
 /// The batch size worth waiting for. The cost per signature barely falls again until there are hundreds, and such

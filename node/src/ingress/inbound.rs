@@ -4,7 +4,6 @@
 //! backpressure, so no validator delays another's votes. Gossip, requests from non-validators and client signatures
 //! have separate low-priority workers. Gossip and requests are dropped under overload.
 
-pub(crate) mod fair_order;
 mod schedule;
 
 use crate::ingress::batch_queue::Producer;
@@ -17,7 +16,7 @@ use crate::runtime::Command;
 use crate::runtime::adopt::Senders;
 use crate::state_sync::{ClientInput, Inboxes, PeerRequest};
 use crate::wire;
-use schedule::{Schedule, Size, Turn};
+use schedule::Schedule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -25,17 +24,9 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use witan_p2p::{LinkRoom, Misbehaviour, Network, NetworkEvent, Topic};
+use witan_replica::host::inbound::{MAX_BATCH, MAX_BATCH_BYTES, MIN_REQUEST_BYTES, QUEUE_BYTES, Size, Turn};
 use witan_replica::{Message, MessageVerifier, Rejection, Sent, Source, VerifiedMessage, verify_together};
 use witan_types::{GroupId, NodeId, Wire as _};
-
-/// The byte budget of one queue: all gossip, all non-validator requests, or one validator's frames or requests.
-const QUEUE_BYTES: usize = 16 << 20;
-/// The minimum charge for a gossip message or a request, however short it is.
-const MIN_BYTES: usize = QUEUE_BYTES / 64;
-/// The maximum number of events in a batch, which bounds the delay of the first one.
-const MAX_BATCH: usize = 32;
-/// The size at which a batch stops growing, so that a vote does not wait for a large block's transactions.
-const MAX_BATCH_BYTES: usize = 32 << 10;
 
 /// The context shared by the verification workers.
 #[derive(Clone)]
@@ -75,7 +66,7 @@ impl Queue {
             | NetworkEvent::Response { .. } => None,
             NetworkEvent::Gossip { .. } | NetworkEvent::Request { .. } => {
                 // Cap the charge, so that an oversized event still fits an empty queue.
-                let bytes = event.size().clamp(MIN_BYTES, QUEUE_BYTES);
+                let bytes = event.size().clamp(MIN_REQUEST_BYTES, QUEUE_BYTES);
                 let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
                 Some(Arc::clone(&self.room).try_acquire_many_owned(bytes).ok()?)
             }
@@ -143,7 +134,7 @@ pub(crate) fn start(
                 _ => peers.put(event),
             };
             if !is_queued {
-                tracing::debug!("dropped a message: the verification queue is full");
+                tracing::debug!("dropped a message: the verification queue is full, or holds a copy");
             }
         }
     });
@@ -165,7 +156,7 @@ impl PeerVerifier {
         while let Some(next) = schedule.next(size, &turn) {
             turn = next;
             // The turn ends only after its commands are sent, which preserves each peer's message order.
-            if !self.deliver(std::mem::take(&mut turn.events)) {
+            if !self.deliver(turn.events.drain(..).map(|queued| queued.0).collect()) {
                 return;
             }
         }
@@ -210,8 +201,32 @@ impl PeerVerifier {
             NetworkEvent::Request { from, bytes, .. } => self.senders.lists(from) || is_recovery(bytes),
             _ => true,
         });
+        let events = self.triage(events);
         let verdicts = self.verify_all(&events);
         events.into_iter().zip(verdicts).filter_map(|(event, verdict)| self.to_command(event, verdict))
+    }
+
+    /// Removes the frames that no replica needs, and restores those that one needs after all.
+    fn triage(&self, events: Vec<NetworkEvent>) -> Vec<NetworkEvent> {
+        let (verifiers, mut needed) = (self.senders.verifiers.get(), Vec::with_capacity(events.len()));
+        for event in events {
+            if let NetworkEvent::Frame { from, bytes, .. } = &event
+                && let Some((group, message)) = wire::split(bytes)
+                && let Some(verifier) = verifiers.get(&group)
+            {
+                let triaged = verifier.triage(from, message);
+                needed.extend(triaged.released.iter().map(|message| NetworkEvent::Frame {
+                    from: *from,
+                    bytes: wire::frame(group, message),
+                    room: LinkRoom::default(),
+                }));
+                if !triaged.is_needed {
+                    continue;
+                }
+            }
+            needed.push(event);
+        }
+        needed
     }
 
     /// Batch-verifies the events' messages. The result is `None` for gossip, for groups that are not hosted, and for

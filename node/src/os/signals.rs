@@ -23,7 +23,7 @@ use std::time::Duration;
 use terminal::SavedTerminal;
 
 /// How often a serving node checks whether its event loop has ended.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The exit code of a stop that exceeded `node.shutdown_timeout`.
 const EXIT_STOP_TIMED_OUT: i32 = 1;
 

@@ -61,6 +61,8 @@ pub(crate) enum QueryKind {
     Stamps(TxId, #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<(Key, Stamp)>),
     /// Asks whether the node is low on disk space.
     Space,
+    /// Like [`QueryKind::Space`], from a node that is low itself.
+    SpaceWhileLow,
 }
 
 /// The parts of an entry that depend on the block that wrote it.

@@ -212,7 +212,7 @@ fn honest(what: &QueryKind) -> Answer {
         QueryKind::Transaction(id) | QueryKind::Search(Search { id, .. }) => {
             Answer::Stands(TxStatus::Ended(receipt(*id)))
         }
-        QueryKind::Space => Answer::LowSpace(false),
+        QueryKind::Space | QueryKind::SpaceWhileLow => Answer::LowSpace(false),
         QueryKind::Stamps(_, reads) => Answer::Stamps(vec![Some(stamp(5)); reads.len()]),
         QueryKind::Part { .. } => Answer::Part { heard: true, step: PartStep::Applied(Some(5)) },
         QueryKind::Submit(list) => Answer::Admitted(vec![Admission::Pending; list.len()]),

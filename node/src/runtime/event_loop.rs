@@ -287,7 +287,8 @@ impl EventLoop {
         match command {
             Command::Stop => self.begin_shutdown(),
             Command::DiskFailed(error) => return ControlFlow::Break(Err(error)),
-            Command::Message(source, message, _permit) => {
+            Command::Message(source, message, room) => {
+                self.shared.note_wait(source.node(), &room);
                 host.step(now, message.group(), Event::Message(source, message))
             }
             Command::Request(from, token, message) => {
@@ -335,7 +336,10 @@ impl EventLoop {
                 host.step_all(now, || Event::LowSpace(space.clone()));
                 self.low_space = space;
             }
-            Command::CpuPressure { waited } => host.on_cpu_pressure(now.tick, waited),
+            Command::CpuPressure { waited } => {
+                self.shared.backlog().on_transactions(Instant::now(), waited);
+                host.on_cpu_pressure(now.tick, waited);
+            }
             Command::Written(group, seq) => host.step(now, group, Event::Written(seq)),
             Command::LedgerDurable(writes) => {
                 writes.into_iter().for_each(|(group, seq)| self.step(group, Event::LedgerDurable(seq)));
@@ -368,9 +372,11 @@ impl EventLoop {
     }
 
     fn fire_timers(&mut self) {
+        self.outbound.hold_sync();
         for (group, timer) in self.timers.due(self.started.elapsed()) {
             self.step(group, Event::Timer(timer));
         }
+        self.outbound.release_sync();
     }
 
     /// Delivers envelopes between hosted groups. Replies wait for the next iteration, so that two groups answering each
@@ -402,7 +408,7 @@ impl EventLoop {
                 }
                 Action::Gossip(message) => self.outbound.gossip(group, &message),
                 Action::SetTimer(timer, after) => {
-                    self.timers.set((group, timer), self.started.elapsed() + after)
+                    self.timers.start((group, timer), self.started.elapsed(), after)
                 }
                 Action::Notify(notice) => {
                     self.changed = true;

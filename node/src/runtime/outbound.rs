@@ -15,6 +15,8 @@ pub(crate) struct Outbound {
     members: BTreeMap<GroupId, Vec<NodeId>>,
     network: Network,
     injector: Injector,
+    /// The sync frames that wait for [`Outbound::release_sync`], by recipient.
+    held: Option<BTreeMap<NodeId, Vec<Arc<[u8]>>>>,
 }
 
 impl Outbound {
@@ -23,7 +25,18 @@ impl Outbound {
         network: Network,
         injector: Injector,
     ) -> Outbound {
-        Outbound { members, network, injector }
+        Outbound { members, network, injector, held: None }
+    }
+
+    /// Holds sync frames back, so that a peer gets the heartbeats of all groups in one packet.
+    pub(super) fn hold_sync(&mut self) {
+        self.held = Some(BTreeMap::new());
+    }
+
+    pub(super) fn release_sync(&mut self) {
+        for (node, frames) in self.held.take().unwrap_or_default() {
+            frames.into_iter().for_each(|frame| self.send_frame(node, Priority::Sync, frame));
+        }
     }
 
     pub(super) fn adopt(&mut self, directory: &Arc<Directory>) {
@@ -68,7 +81,7 @@ impl Outbound {
 
     /// Sends an envelope to the nodes that the relay names. Returns false if its channel is blocked, in which case the
     /// receiving group on this node must not get it either.
-    pub(super) fn relay(&self, from: GroupId, relay: &Relay) -> bool {
+    pub(super) fn relay(&mut self, from: GroupId, relay: &Relay) -> bool {
         let is_open = !self.injector.blocks_channel(from, relay.to);
         if is_open && !relay.nodes.is_empty() {
             self.send_to_all(&relay.nodes, Priority::Sync, relay.to, &relay.bytes());
@@ -84,12 +97,19 @@ impl Outbound {
         self.network.publish(topic, wire::frame(group, &message.bytes()));
     }
 
-    fn send_to_all(&self, nodes: &[NodeId], priority: Priority, group: GroupId, bytes: &[u8]) {
+    fn send_to_all(&mut self, nodes: &[NodeId], priority: Priority, group: GroupId, bytes: &[u8]) {
         let frame: Arc<[u8]> = wire::frame(group, bytes).into();
         for node in nodes {
-            if !self.network.send(*node, priority, Arc::clone(&frame)) {
-                tracing::trace!(%node, ?priority, "frame not sent");
+            match self.held.as_mut().filter(|_| priority == Priority::Sync) {
+                Some(held) => held.entry(*node).or_default().push(Arc::clone(&frame)),
+                None => self.send_frame(*node, priority, Arc::clone(&frame)),
             }
+        }
+    }
+
+    fn send_frame(&self, node: NodeId, priority: Priority, frame: Arc<[u8]>) {
+        if !self.network.send(node, priority, frame) {
+            tracing::trace!(%node, ?priority, "frame not sent");
         }
     }
 }

@@ -4,6 +4,7 @@
 
 use super::contention::Contention;
 use crate::chaos::injector::Script;
+use crate::health::backlog::Backlog;
 use crate::health::progress::Progress;
 use crate::health::traces::Tracer;
 use crate::os::clock::Clock;
@@ -15,10 +16,11 @@ use tokio::sync::{oneshot, watch};
 use witan_consensus::engine::Tick;
 use witan_ledger::absence::Subject;
 use witan_ledger::{BlockCommit, ProofWindow};
+use witan_p2p::LinkRoom;
 use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 use witan_replica::{GroupStatus, Notice, Now};
 use witan_rpc::view::ReadPoint;
-use witan_types::{GroupId, Height, TxId};
+use witan_types::{GroupId, Height, NodeId, TxId};
 
 /// The time without a heartbeat after which the event loop counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(5);
@@ -44,6 +46,7 @@ pub(crate) struct Shared {
     /// Absent if tracing is off.
     pub(crate) tracer: Option<Tracer>,
     pub(crate) contention: Contention,
+    backlog: Mutex<Backlog>,
     started: Instant,
     beat_ms: AtomicU64,
     stopping: AtomicBool,
@@ -88,6 +91,7 @@ impl Shared {
             script: Arc::default(),
             tracer: None,
             contention: Contention::default(),
+            backlog: Mutex::default(),
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),
             stopping: AtomicBool::new(false),
@@ -100,6 +104,17 @@ impl Shared {
             flushed: RwLock::default(),
             committed: watch::Sender::new(BTreeMap::new()),
             sealed: watch::Sender::new(BTreeMap::new()),
+        }
+    }
+
+    pub(crate) fn backlog(&self) -> MutexGuard<'_, Backlog> {
+        lock(&self.backlog)
+    }
+
+    /// Records how long a peer's frame has waited.
+    pub(crate) fn note_wait(&self, from: NodeId, room: &LinkRoom) {
+        if let Some(waited) = room.waited() {
+            self.backlog().on_message(Instant::now(), from, waited);
         }
     }
 

@@ -16,7 +16,18 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    pub(crate) fn set(&mut self, name: Name, moment: Duration) {
+    /// Sets a timer. A heartbeat moves to the nearest multiple of its interval, so that all groups send theirs together.
+    pub(crate) fn start(&mut self, name: Name, now: Duration, after: Duration) {
+        let excess = match name.1 {
+            Timer::Heartbeat => (now + after / 2).as_nanos().checked_rem(after.as_nanos()),
+            _ => None,
+        };
+        let moment =
+            excess.map_or(now + after, |excess| now + after / 2 - Duration::from_nanos_u128(excess) + after);
+        self.set(name, moment);
+    }
+
+    fn set(&mut self, name: Name, moment: Duration) {
         if let Some(earlier) = self.moments.insert(name.clone(), moment) {
             self.order.remove(&(earlier, name.clone()));
         }
@@ -53,6 +64,16 @@ mod tests {
 
     fn name(timer: Timer) -> Name {
         (GroupId(1), timer)
+    }
+
+    #[test]
+    fn the_heartbeats_of_all_groups_fire_together() {
+        let (mut timers, ms) = (Timers::default(), Duration::from_millis);
+        for (group, now) in [(1, 6_600), (2, 7_001), (3, 7_400)] {
+            timers.start((GroupId(group), Timer::Heartbeat), ms(now), ms(1_000));
+        }
+        timers.start(name(Timer::Propose), ms(7_400), ms(1_000));
+        assert_eq!([7_999, 8_000, 8_399, 8_400].map(|now| timers.due(ms(now)).len()), [0, 3, 0, 1]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::{Connection, Driver, Notice, Peer};
 use crate::NetworkEvent;
 use crate::address::{PeerAddress, multiaddr_of, node_of, peer_of, socket_of};
-use crate::behaviour::{Members, PING_INTERVAL};
+use crate::behaviour::Members;
 use crate::handshakes::HandshakeFailure;
 use crate::listen::canonical;
 use crate::peers;
@@ -152,7 +152,7 @@ impl Driver {
             outcomes: false,
             protocol: None,
             since: SystemTime::now(),
-            detector: Detector::new(PING_INTERVAL, std::time::Instant::now()),
+            detector: Detector::new(self.ping_interval, std::time::Instant::now()),
             queue: self.new_queue(&id),
         };
         self.shared.peers.insert(node, seen);

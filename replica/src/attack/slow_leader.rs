@@ -155,6 +155,7 @@ impl<E: Engine> Engine for Slow<E> {
             Input::Leaving => Some(Input::Leaving),
             Input::Disconnected(member) => Some(Input::Disconnected(member)),
             Input::View(view) => Some(Input::View(view)),
+            Input::Collectors(collectors) => Some(Input::Collectors(collectors)),
         };
         let outputs = input.map(|input| self.engine.step(now, input)).unwrap_or_default();
         self.wrap(outputs)

@@ -1,7 +1,7 @@
 //! Assembly of seals (execution certificates).
 //!
-//! Each validator signs the result of a block that it executed and broadcasts this share. A quorum of shares
-//! on the same result forms the seal. Shares are retransmitted while sealing stalls, and a peer that has the
+//! Each validator signs the result of a block that it executed and sends this share to the others. A quorum of
+//! shares on the same result forms the seal. Shares are retransmitted while sealing stalls, and a peer that has the
 //! seal responds with it.
 
 use crate::context::{Context, Step};
@@ -28,6 +28,8 @@ const SHARE_WINDOW: u64 = 2 * MAX_UNSEALED;
 pub(crate) struct Sealing {
     shares: BTreeMap<Height, BTreeMap<ValidatorIndex, SealShare>>,
     own: BTreeMap<Height, SealShare>,
+    /// Peers' seals that arrived before their block was executed, or before an earlier seal.
+    received: BTreeMap<Height, Seal>,
     /// The local execution results above the last seal.
     executed: BTreeMap<Height, (Header, Outcome)>,
     sealed: Height,
@@ -85,8 +87,7 @@ impl Sealing {
     /// validator.
     fn add(&mut self, share: SealShare) -> Option<(SealShare, SealShare)> {
         let height = share.outcome.height;
-        let newest = self.executed.last_key_value().map_or(self.sealed, |(height, _)| *height);
-        if height <= self.sealed || height > newest.saturating_add(SHARE_WINDOW) {
+        if !self.is_in_window(height) {
             return None;
         }
         let first =
@@ -95,8 +96,30 @@ impl Sealing {
         equivocates.then(|| (first.clone(), share))
     }
 
-    /// Assembles the seal of the lowest unsealed height, if it has a quorum. Seals form in height order
-    /// without gaps.
+    /// Adds a peer's verified seal, unless it is too far ahead or its block is already sealed.
+    pub(crate) fn add_seal(&mut self, seal: Seal) {
+        if self.is_in_window(seal.outcome.height) {
+            self.received.insert(seal.outcome.height, seal);
+        }
+    }
+
+    fn is_in_window(&self, height: Height) -> bool {
+        let newest = self.executed.last_key_value().map_or(self.sealed, |(height, _)| *height);
+        height > self.sealed && height <= newest.saturating_add(SHARE_WINDOW)
+    }
+
+    /// The lowest executed block without a seal.
+    pub(crate) fn unsealed(&self) -> Option<&Header> {
+        self.executed.first_key_value().map(|(_, (header, _))| header)
+    }
+
+    /// This node's shares above the last seal, lowest first, up to one message's worth.
+    pub(crate) fn own_shares(&self) -> Vec<SealShare> {
+        self.own.values().take(MAX_SHARES).cloned().collect()
+    }
+
+    /// Assembles the seal of the lowest unsealed height, if it has a quorum or a peer has sent it. Seals form in
+    /// height order without gaps.
     ///
     /// # Panics
     /// If more than `f` validators signed a different result: local execution has diverged, and continuing
@@ -104,6 +127,9 @@ impl Sealing {
     pub(crate) fn next_seal(&mut self, committee: &Committee) -> Option<SealedHeader> {
         let height = self.sealed.checked_add(1).filter(|height| !self.is_dropped(*height))?;
         let (header, ours) = self.executed.get(&height)?;
+        if let Some(seal) = self.received.remove(&height) {
+            return self.accept(seal);
+        }
         let shares = self.shares.get(&height)?;
         let agreeing = shares.values().filter(|share| share.outcome == *ours);
         let signatures = QuorumSignatures::collect(agreeing.map(|share| (share.validator, share.signature)));
@@ -136,9 +162,9 @@ impl Sealing {
         Some(SealedHeader { header, seal })
     }
 
-    /// Retransmits this node's shares above the last seal, lowest first, up to one message's worth.
+    /// Retransmits [`Sealing::own_shares`].
     pub(crate) fn retransmit(&self, step: &mut Step) {
-        let shares: Vec<SealShare> = self.own.values().take(MAX_SHARES).cloned().collect();
+        let shares = self.own_shares();
         if !shares.is_empty() {
             step.send(Recipient::Validators, Class::Sync, &Message::Shares { again: true, shares });
         }
@@ -187,6 +213,7 @@ impl Sealing {
         let above = height.saturating_add(1);
         self.shares = self.shares.split_off(&above);
         self.own = self.own.split_off(&above);
+        self.received = self.received.split_off(&above);
         self.executed = self.executed.split_off(&above);
     }
 }

@@ -12,9 +12,10 @@ use witan_consensus::engine::{
     Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Suspicion, Tick, Turn, Verdict,
     Verified,
 };
+use witan_consensus::statement::Settled;
 use witan_consensus::with_engine;
 use witan_types::{
-    Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, ValidatorIndex, View, Wire,
+    Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, SignerSet, ValidatorIndex, View, Wire,
 };
 
 /// An [`Input`] of any engine.
@@ -31,6 +32,7 @@ pub(crate) enum EngineInput {
     Leaving,
     Disconnected(ValidatorIndex),
     View(View),
+    Collectors(SignerSet),
 }
 
 /// The [`Outputs`] of any engine, except its messages, which wait for their records.
@@ -57,6 +59,8 @@ pub(crate) trait AnyEngine: Send + Debug {
     fn released(&mut self) -> Vec<Outgoing>;
     fn holds_back(&self) -> bool;
     fn pending_changed(&mut self, pending: bool) -> bool;
+    fn collectors_changed(&mut self, collectors: SignerSet) -> bool;
+    fn settled(&self) -> Settled;
 }
 
 /// The inputs for starting an engine.
@@ -139,6 +143,8 @@ pub(crate) struct Adapter<E: Engine> {
     offset: Seq,
     /// Follows each encoded timer, so that the timers of an earlier epoch's engine are ignored.
     timer_suffix: Vec<u8>,
+    /// The last [`Input::Collectors`] given to the engine.
+    collectors: SignerSet,
 }
 
 impl<E: Engine> Adapter<E> {
@@ -154,7 +160,12 @@ impl<E: Engine> Adapter<E> {
         let (durable, epoch) = (records.last().map_or(0, |(seq, _)| *seq), setup.instance.epoch);
         let (engine, outputs) = open(setup, records);
         let timer_suffix = if epoch > Epoch(1) { epoch.0.to_le_bytes().to_vec() } else { Vec::new() };
-        let mut adapter = Adapter { driver: Driver::new(engine, durable, nodes), offset, timer_suffix };
+        let mut adapter = Adapter {
+            driver: Driver::new(engine, durable, nodes),
+            offset,
+            timer_suffix,
+            collectors: SignerSet::default(),
+        };
         adapter.driver.note_view_timer(now, &outputs);
         let outputs = adapter.erase(outputs);
         (adapter, outputs)
@@ -177,6 +188,7 @@ impl<E: Engine> Adapter<E> {
             EngineInput::Leaving => Input::Leaving,
             EngineInput::Disconnected(member) => Input::Disconnected(member),
             EngineInput::View(view) => Input::View(view),
+            EngineInput::Collectors(collectors) => Input::Collectors(collectors),
         })
     }
 
@@ -223,5 +235,13 @@ impl<E: Engine + Send> AnyEngine for Adapter<E> {
 
     fn pending_changed(&mut self, pending: bool) -> bool {
         self.driver.pending_changed(pending)
+    }
+
+    fn collectors_changed(&mut self, collectors: SignerSet) -> bool {
+        std::mem::replace(&mut self.collectors, collectors) != collectors
+    }
+
+    fn settled(&self) -> Settled {
+        self.driver.engine().settled()
     }
 }

@@ -6,7 +6,6 @@
 use super::Pipeline;
 use crate::branch::Discounted;
 use crate::event::Now;
-use crate::peers::SILENCE;
 use witan_ledger::Store;
 
 impl<S: Store> Pipeline<S> {
@@ -16,7 +15,8 @@ impl<S: Store> Pipeline<S> {
 
     /// Whether a quorum agrees with this chain, or did a moment ago. Heartbeats trail the blocks of a busy group.
     pub(crate) fn is_confirmed(&self, now: Now) -> bool {
-        let is_recent = self.confirmed_at.is_some_and(|at| now.tick.0.saturating_sub(at.0) < SILENCE);
+        let is_recent =
+            self.confirmed_at.is_some_and(|at| now.tick.0.saturating_sub(at.0) < self.cx.peers.silence());
         !self.has_forked && (is_recent || self.is_level_with_quorum(now))
     }
 

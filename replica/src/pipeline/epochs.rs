@@ -173,16 +173,17 @@ impl<S: Store> Pipeline<S> {
         self.announce_closing_seal(step, &members);
         step.tag(self.cx.members.instance().epoch);
         (self.cx.members, self.cx.has_engine, self.has_forked) = (members, false, false);
+        self.cx.peers.sync_with(&mut self.cx.members);
         self.set_directory(Arc::clone(&self.cx.directory));
         (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
-        (self.validator, self.batch_fetcher, self.logged) = Default::default();
+        (self.validator, self.batch_fetcher, self.logged, self.collection) = Default::default();
         self.batches.on_epoch(&self.cx, step, &mut self.pool);
         self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
         for node in self.cx.peers.connected().collect::<Vec<_>>() {
             if let Some(last) = self.cx.peers.heartbeat(&node).filter(|_| self.cx.members.contains(&node)) {
                 self.screening.report(node, last.sealed);
             }
-            self.send_heartbeat(step, node);
+            self.send_heartbeat(step, node, self.heartbeat(step.now));
         }
         self.continue_fetching(step);
     }

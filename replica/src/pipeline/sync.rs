@@ -4,6 +4,7 @@ use super::Pipeline;
 use crate::context::Step;
 use crate::event::{Class, Now, Recipient};
 use crate::message::{Heartbeat, Message};
+use crate::peers::{Arrival, HEARTBEAT, LARGE_GROUP_BEATS};
 use std::sync::Arc;
 use witan_ledger::Store;
 use witan_types::{Height, NodeId, SealedBlock, ValidatorIndex};
@@ -21,10 +22,32 @@ impl<S: Store> Pipeline<S> {
         }
     }
 
+    /// Sends the heartbeats of one interval, and the clock probes. A large group's collectors get one only in some
+    /// intervals, which all groups of a node share, or when this member's ability to vote has changed.
+    pub(super) fn send_heartbeats(&mut self, step: &mut Step) {
+        let heartbeat = self.heartbeat(step.now);
+        let period =
+            (step.now.tick.0 + HEARTBEAT / 2).as_millis() / (HEARTBEAT * LARGE_GROUP_BEATS).as_millis();
+        let beat = Some((period, heartbeat.votes, heartbeat.reaches_quorum));
+        let is_quiet =
+            std::mem::replace(&mut self.last_beat, beat) == beat && self.cx.members.own_index().is_some();
+        let members = &self.cx.members;
+        let collects =
+            |node: &NodeId| members.index_of(node).is_some_and(|it| members.collectors().contains(it));
+        for node in self.cx.peers.connected().filter(|node| !(is_quiet && collects(node))) {
+            self.send_heartbeat(step, node, heartbeat);
+        }
+        // A follower's heartbeats are requests anyway.
+        if members.own_index().is_some() {
+            let probes = self.cx.peers.take_probes(step.now, members).into_iter();
+            step.effects.requests.extend(probes.map(|node| (node, Message::Heartbeat(heartbeat))));
+        }
+    }
+
     /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a replica. A silent
     /// member is asked too, because it sends none to a validator that a later epoch has removed.
-    pub(super) fn send_heartbeat(&self, step: &mut Step, node: NodeId) {
-        let (message, members) = (Message::Heartbeat(self.heartbeat(step.now)), &self.cx.members);
+    pub(super) fn send_heartbeat(&self, step: &mut Step, node: NodeId, heartbeat: Heartbeat) {
+        let (message, members) = (Message::Heartbeat(heartbeat), &self.cx.members);
         match (members.own_index().is_some(), members.contains(&node)) {
             (true, true) if !self.cx.peers.is_reachable(step.now, &node) && self.is_cut_off(step.now) => {
                 step.effects.requests.push((node, message));
@@ -45,9 +68,10 @@ impl<S: Store> Pipeline<S> {
         &mut self,
         step: &mut Step,
         from: NodeId,
-        heartbeat: Heartbeat,
+        (heartbeat, arrival): (Heartbeat, Arrival),
     ) -> Option<ValidatorIndex> {
         self.cx.peers.on_heartbeat(step.now, from, heartbeat);
+        self.cx.peers.on_timestamp(step.now, &from, heartbeat.wall_ms, arrival);
         let member = self.cx.members.index_of(&from);
         if member.is_some() && from != self.cx.members.own_node() {
             self.screening.report(from, heartbeat.sealed);

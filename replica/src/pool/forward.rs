@@ -6,13 +6,14 @@ use crate::context::{Context, Step};
 use crate::event::{Admission, Class, Now, Recipient};
 use crate::membership::Membership;
 use crate::message::{Message, chunks};
+use crate::retry::backed_off;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_ledger::Mempool;
 use witan_types::{IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
 
-/// A transaction accepted here is retransmitted if it is not executed after this long.
+/// A transaction accepted here is retransmitted if it is not executed after this long, and then less often.
 const RETRANSMIT_AFTER: Duration = Duration::from_secs(3);
 /// Maximum bytes retransmitted per heartbeat, that is, per second.
 const RETRANSMIT_BYTES: usize = 256 * 1024;
@@ -23,6 +24,8 @@ const HANDOVER_BYTES: usize = 4 * 1024 * 1024;
 pub(super) struct Forwarder {
     /// The last send time of each transaction that this node is responsible for.
     sent: BTreeMap<TxId, Tick>,
+    /// The number of retransmissions of each of them that has had any.
+    retransmissions: BTreeMap<TxId, u32>,
     /// The latest term and its leader. Used only in crash-fault groups.
     leader: (u64, Option<ValidatorIndex>),
     /// A non-member's round-robin cursor over the validators.
@@ -46,6 +49,11 @@ impl Forwarder {
 
     pub(super) fn forget(&mut self, id: &TxId) {
         self.sent.remove(id);
+        self.retransmissions.remove(id);
+    }
+
+    pub(super) fn reset_backoff(&mut self) {
+        self.retransmissions.clear();
     }
 
     /// Records the term and its leader. Returns whether they changed and the leader is known.
@@ -119,7 +127,9 @@ impl Forwarder {
     /// Rebroadcasts overdue transactions, least recently sent first, so that none starves.
     pub(super) fn retransmit<S>(&mut self, cx: &Context<S>, step: &mut Step, mempool: &Mempool) {
         let now = step.now.tick;
-        let due = self.sent.iter().filter(|(_, sent)| now.0.saturating_sub(sent.0) >= RETRANSMIT_AFTER);
+        let delay =
+            |id: &TxId| backed_off(RETRANSMIT_AFTER, self.retransmissions.get(id).copied().unwrap_or(0));
+        let due = self.sent.iter().filter(|(id, sent)| now.0.saturating_sub(sent.0) >= delay(id));
         let due: BTreeSet<(Tick, TxId)> = due.map(|(id, sent)| (*sent, *id)).collect();
         let (mut list, mut bytes) = (Vec::new(), 0);
         for (_, id) in due {
@@ -129,6 +139,7 @@ impl Forwarder {
                 break;
             }
             self.sent.insert(id, now);
+            *self.retransmissions.entry(id).or_default() += 1;
             list.push(tx.clone());
         }
         self.send(cx, step, Some(Recipient::Validators), list);

@@ -27,8 +27,9 @@ impl Selection<'_> {
     /// Selects batches in order while the block stays within `1 / parts` of its budgets.
     fn fill<S: Store>(&mut self, budget: &mut Budget<'_, S>, parts: usize) {
         while let Some(entry) = self.ready.front().filter(|_| self.selected.len() < MAX_NAMED_BATCHES) {
-            match budget.charge_batch(&entry.name, entry.transactions(), parts) {
-                Fit::Yes | Fit::Last => self.selected.extend(entry.certificate()),
+            let Some(held) = entry.certificate() else { return };
+            match budget.charge_certified(&held, entry.transactions(), parts) {
+                Fit::Yes | Fit::Last => self.selected.push(held),
                 Fit::Never => self.oversized.push(entry),
                 Fit::No => return,
             }

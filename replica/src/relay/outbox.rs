@@ -13,6 +13,8 @@ use witan_types::{Envelope, GroupId, Height, NodeId, Seal, codec::encoded_length
 const MAX_RETRANSMITTED: usize = 64;
 /// Limit on the envelope bytes retransmitted to each remote member of a group per heartbeat.
 const RETRANSMIT_BYTES: usize = 1024 * 1024;
+/// While a group acknowledges nothing and has remote members, it gets a retransmission only in every this many heartbeats.
+const STALLED_BEATS: u32 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
@@ -20,12 +22,25 @@ pub(crate) struct Outbox {
     routes: BTreeMap<GroupId, Route>,
     /// The last height whose envelope was retransmitted, by destination group.
     cursors: BTreeMap<GroupId, Height>,
+    /// By destination group, the oldest unacknowledged envelope and the heartbeats for which it has been the oldest.
+    stalls: BTreeMap<GroupId, (Option<Height>, u32)>,
 }
 
 impl Outbox {
     pub(crate) fn new(directory: &Directory, members: &Membership) -> Outbox {
         let routes = members.own_index().map(|_| routes(directory, members));
-        Outbox { routes: routes.unwrap_or_default(), cursors: BTreeMap::new() }
+        Outbox { routes: routes.unwrap_or_default(), ..Outbox::default() }
+    }
+
+    pub(crate) fn reset_backoff(&mut self) {
+        self.stalls.clear();
+    }
+
+    /// Counts a heartbeat, and returns whether the group gets a retransmission in it.
+    fn is_due(&mut self, group: GroupId, oldest: Option<Height>) -> bool {
+        let (known, beats) = self.stalls.entry(group).or_default();
+        *beats = if std::mem::replace(known, oldest) == oldest { beats.wrapping_add(1) } else { 0 };
+        *beats < STALLED_BEATS || beats.is_multiple_of(STALLED_BEATS)
     }
 
     /// Stops sending to other nodes.
@@ -54,6 +69,12 @@ impl Outbox {
             pending.entry(group).or_default().push(height);
         }
         for (group, heights) in pending {
+            let is_due = self.is_due(group, heights.first().copied())
+                || missed_ack.contains(&group)
+                || !self.routes.contains_key(&group);
+            if !is_due {
+                continue;
+            }
             let heights = next_heights(heights, self.cursors.get(&group).copied().unwrap_or(0));
             self.cursors.extend(heights.last().map(|last| (group, *last)));
             let seals = heights.into_iter().filter_map(|height| ledger.store().seal(height));
@@ -91,6 +112,16 @@ fn next_heights(mut heights: Vec<Height>, last: Height) -> Vec<Height> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn retransmissions_slow_down_until_the_group_acknowledges_or_a_peer_connects() {
+        let mut outbox = Outbox::default();
+        let due =
+            |outbox: &mut Outbox, oldest| (0..13).filter(|_| outbox.is_due(GroupId(2), Some(oldest))).count();
+        assert_eq!([7, 7, 8].map(|oldest| due(&mut outbox, oldest)), [7, 3, 7]);
+        outbox.reset_backoff();
+        assert_eq!(due(&mut outbox, 8), 7);
+    }
 
     #[test]
     fn rotation_skips_no_envelope_when_earlier_ones_are_acknowledged() {

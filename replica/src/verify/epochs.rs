@@ -5,6 +5,7 @@ use super::{Clients, Content, EngineVerify, MessageVerifier, NoCache, Rejection,
 use crate::deferred::Early;
 use crate::membership::Membership;
 use crate::message::Message;
+use crate::peers::Arrival;
 use std::sync::Arc;
 use witan_ledger::Directory;
 use witan_ledger::configuration::{SignedRecovery, Terms};
@@ -24,6 +25,7 @@ impl MessageVerifier {
             others: Arc::default(),
             directory: Some(Arc::clone(directory)),
             engine,
+            triage: members.triage().clone(),
         }
     }
 
@@ -72,7 +74,7 @@ impl MessageVerifier {
             }
             message => self.verify_message(clients, from, message)?,
         };
-        Ok(VerifiedMessage { group, epoch: own, content })
+        Ok(VerifiedMessage { group, epoch: own, content, arrival: Arrival::Fresh })
     }
 
     /// Verifies that the members of a recovery have made `seal`, unless that recovery is old news.

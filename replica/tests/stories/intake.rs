@@ -142,6 +142,24 @@ fn a_transaction_whose_message_was_lost_is_sent_again() {
 }
 
 #[test]
+fn retransmissions_of_a_transaction_back_off_until_a_peer_connects() {
+    let mut cluster = Cluster::running(4, 0);
+    cluster.loses = |_, _, message| !matches!(message, Message::Heartbeat(_));
+    let transaction = put(&cluster.genesis, 1, cluster.now().wall_ms + 100_000);
+    cluster.submit(0, &transaction);
+    let sent_within = |cluster: &mut Cluster, seconds| {
+        cluster.nodes[0].sent.clear();
+        cluster.run(Duration::from_secs(seconds));
+        cluster.nodes[0].sent.iter().filter(|it| matches!(it, Message::Transactions(_))).count()
+    };
+    sent_within(&mut cluster, 1);
+    assert_eq!(sent_within(&mut cluster, 28), 3, "after 3, 6 and 12 seconds");
+    cluster.disconnect(0, 1);
+    cluster.connect(0, 1);
+    assert_eq!(sent_within(&mut cluster, 1), 1);
+}
+
+#[test]
 fn a_validator_with_a_fast_clock_admits_only_transactions_valid_on_other_clocks() {
     let mut cluster = Cluster::running(4, 0);
     cluster.nodes[0].clock_ahead_ms = 3_600_000;

@@ -20,6 +20,8 @@ const GRACE: Duration = Duration::from_secs(10);
 /// The time after which a silent node is passed over.
 const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// The longest delay after a node has refused a request as overloaded.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_UPDATE_ATTEMPTS: u32 = 100;
 /// The random delay after a conflict doubles up to this many times, from at most 5 ms.
 const MAX_BACKOFF_DOUBLINGS: u32 = 7;
@@ -41,6 +43,18 @@ pub enum WriteError {
         "block time is {0:?} behind this clock, over half of the lock's TTL; synchronize the clocks or raise the TTL"
     )]
     ClockSkew(Duration),
+}
+
+/// The delay after an error, once all nodes have been asked this many `rounds`. Retries must not add to an overload.
+fn retry_delay(error: &ClientError, rounds: usize) -> Duration {
+    match error.rpc() {
+        Some(RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms }) => {
+            let backoff =
+                RETRY_DELAY.saturating_mul(1 << rounds.min(5)).mul_f64(rand::random_range(0.5..=1.0));
+            backoff.max(Duration::from_millis(*retry_after_ms)).min(MAX_RETRY_DELAY)
+        }
+        _ => RETRY_DELAY,
+    }
 }
 
 fn reason_of(status: &TxStatusView) -> &str {
@@ -156,7 +170,7 @@ impl Writer {
             if !(is_transient(&error) || has_other_host) || Instant::now() >= deadline {
                 return Err(error);
             }
-            sleep(RETRY_DELAY).await;
+            sleep(retry_delay(&error, (asked - 1) / self.nodes.len())).await;
         }
         Err(ClientError::Rpc(RpcError::parameter("nodes", "at least one node")))
     }
@@ -283,5 +297,19 @@ impl Writer {
                 return Ok(deleted);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retries_of_an_overloaded_node_follow_its_hint_and_back_off() {
+        let delay = |error, rounds| retry_delay(&ClientError::Rpc(error), rounds).as_millis();
+        assert_eq!(delay(RpcError::MempoolFull { retry_after_ms: 200 }, 0), 200);
+        assert_eq!(delay(RpcError::RateLimited { retry_after_ms: u64::MAX }, 0), 1_000);
+        assert!((800..=1_000).contains(&delay(RpcError::RateLimited { retry_after_ms: 1 }, 99)));
+        assert_eq!(delay(RpcError::Unauthorized, 99), 50);
     }
 }

@@ -171,7 +171,7 @@ pub struct HostedGroup {
     /// The highest generation that the replica knows, including that of a recovery without a block.
     #[serde(default)]
     pub highest_generation: u32,
-    /// Whether it has sealed blocks that a recovery discarded.
+    /// Whether it has, or may have, sealed blocks that a recovery discarded.
     #[serde(default)]
     pub abandoned: bool,
     /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.

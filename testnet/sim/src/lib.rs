@@ -9,7 +9,7 @@
 //! Clients first submit transactions while faults start and end. The [`Plan`] selects the faults: random ones by
 //! default, those with pruning and state sync, an enumerated crash point, a stalled group, a flood or a scenario file's [`Timetable`]. Then all faults
 //! *heal*, and every group must make progress before a deadline. Final checks cover the client history and the disks. A
-//! fault-free plan, [`Prospect`], predicts performance on modelled hardware.
+//! fault-free plan, [`Prospect`], predicts performance on modelled hardware, and [`Overload`] slows that hardware down.
 //!
 //! A randomized run *counts* only if every shard decided enough blocks under enough kinds of fault; this exposes runs
 //! that pass vacuously.
@@ -71,4 +71,5 @@ pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatur
 pub use witan_checks::Promise;
 pub use witan_replica::attack::Attack;
 pub use workload::flood::{Flood, FloodCost};
+pub use workload::overload::{Disturbance, Overload, OverloadReport};
 pub use workload::prediction::{Offered, Prediction, Prospect};

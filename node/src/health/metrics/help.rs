@@ -68,6 +68,7 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     ("witan_peers", "Connected peers: validator or follower"),
     ("witan_peer_suspicion", "Phi of the failure detector; 99 if disconnected, NaN once removed"),
+    ("witan_queue_age_seconds", "Recent wait inside the node: messages from validators, or transactions"),
     ("witan_disk_free_bytes", "Free space on the fuller of the data disks"),
     ("witan_disk_min_free_bytes", "Free space below which the node stops"),
     ("witan_disk_refuse_below_bytes", "Free space below which the node refuses new writes"),

@@ -1,37 +1,36 @@
-//! Per-peer queues in front of the threads that verify validators' messages.
-//!
-//! A message's size bounds its cost, since each signature takes 64 bytes. Small messages, such as votes, and large ones
-//! have separate threads, and on each peers take turns by [`FairOrder`]. A peer is served by one thread at a time, so
-//! its messages keep their order and an expensive one delays only that peer's later messages.
+//! The [`InboundQueue`] that the dispatching task and the verification threads share.
 
-use super::fair_order::FairOrder;
-use super::{MAX_BATCH, MAX_BATCH_BYTES, MIN_BYTES, QUEUE_BYTES};
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use witan_p2p::NetworkEvent;
+use witan_replica::host::inbound::{Inbound, InboundQueue, Kind, Size, Turn};
 use witan_types::NodeId;
 
-/// The largest small message, and the most that one peer adds to a batch of them: at most 64 signatures.
-const SMALL_BYTES: usize = 4 << 10;
-/// The least that an event is charged, however short it is.
-const MIN_COST: usize = 128;
+/// A network event in the queue.
+#[derive(Debug)]
+pub(super) struct Queued(pub(super) NetworkEvent);
 
-/// The size class of a message, which selects its thread pool.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Size {
-    /// At most [`SMALL_BYTES`]; verified in batches.
-    Small,
-    /// Anything longer; verified alone.
-    Large,
-}
+impl Inbound for Queued {
+    fn sender(&self) -> NodeId {
+        match &self.0 {
+            NetworkEvent::Connected(node) | NetworkEvent::Disconnected(node) => *node,
+            NetworkEvent::Frame { from, .. }
+            | NetworkEvent::Gossip { from, .. }
+            | NetworkEvent::Request { from, .. }
+            | NetworkEvent::Response { from, .. } => *from,
+        }
+    }
 
-impl Size {
-    fn of(event: &NetworkEvent) -> Size {
-        if event.size() <= SMALL_BYTES { Size::Small } else { Size::Large }
+    fn kind(&self) -> Kind<'_> {
+        match &self.0 {
+            NetworkEvent::Frame { bytes, .. } => Kind::Frame(bytes),
+            NetworkEvent::Request { .. } | NetworkEvent::Gossip { .. } => Kind::Request(self.0.size()),
+            NetworkEvent::Connected(_) | NetworkEvent::Disconnected(_) | NetworkEvent::Response { .. } => {
+                Kind::Unbounded(self.0.size())
+            }
+        }
     }
 }
 
-/// The queues of all peers.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
     state: Mutex<State>,
@@ -39,60 +38,32 @@ pub(super) struct Schedule {
     large_ready: Condvar,
 }
 
-/// Events that one thread verifies together.
-#[derive(Debug, Default)]
-pub(super) struct Turn {
-    pub(super) events: Vec<NetworkEvent>,
-    /// Their senders, which no other thread serves until this is passed back to [`Schedule::next`].
-    peers: Vec<NodeId>,
-}
-
 #[derive(Debug, Default)]
 struct State {
-    /// Peers that have events waiting or are in a turn. Each is either in a turn or in one of the two orders.
-    peers: BTreeMap<NodeId, Backlog>,
-    small: FairOrder,
-    large: FairOrder,
+    queue: InboundQueue<Queued>,
     is_closed: bool,
 }
 
-/// One peer's waiting events. Frames and requests have separate budgets, so requests never displace votes.
-#[derive(Debug, Default)]
-struct Backlog {
-    events: VecDeque<NetworkEvent>,
-    frame_bytes: usize,
-    request_bytes: usize,
-}
-
 impl Schedule {
-    /// Queues an event; false, and it is dropped, if its sender has too much waiting.
+    /// Queues an event; false if it is dropped.
     pub(super) fn put(&self, event: NetworkEvent) -> bool {
-        let (peer, size) = (sender(&event), Size::of(&event));
         let mut state = self.lock();
-        if let Some(backlog) = state.peers.get_mut(&peer) {
-            return backlog.push(event);
-        }
-        state.peers.entry(peer).or_default().push(event);
-        state.order(size).push(peer);
-        drop(state);
-        self.ready(size).notify_one();
-        true
+        let is_queued = state.queue.put(Queued(event));
+        self.wake(state);
+        is_queued
     }
 
     /// Ends the calling thread's previous turn and waits for its next; `None` once the schedule is closed.
-    pub(super) fn next(&self, size: Size, last: &Turn) -> Option<Turn> {
+    pub(super) fn next(&self, size: Size, last: &Turn<Queued>) -> Option<Turn<Queued>> {
         let mut state = self.lock();
-        last.peers.iter().for_each(|peer| state.release(*peer));
+        state.queue.finish(last);
         while !state.is_closed {
-            let turn = state.take(size);
-            for size in [Size::Small, Size::Large] {
-                if !state.order(size).is_empty() {
-                    self.ready(size).notify_one();
-                }
-            }
+            let turn = state.queue.take(size);
             if !turn.events.is_empty() {
+                self.wake(state);
                 return Some(turn);
             }
+            self.ready_sizes(&state).for_each(Condvar::notify_one);
             state = self.ready(size).wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         None
@@ -103,6 +74,20 @@ impl Schedule {
         self.lock().is_closed = true;
         self.small_ready.notify_all();
         self.large_ready.notify_all();
+    }
+
+    /// Releases the lock first, so that a woken thread does not block on it.
+    fn wake(&self, state: MutexGuard<'_, State>) {
+        let ready = self.ready_sizes(&state);
+        drop(state);
+        ready.for_each(Condvar::notify_one);
+    }
+
+    fn ready_sizes(&self, state: &State) -> impl Iterator<Item = &Condvar> + use<'_> {
+        [Size::Small, Size::Large]
+            .map(|size| state.queue.is_ready(size).then(|| self.ready(size)))
+            .into_iter()
+            .flatten()
     }
 
     fn ready(&self, size: Size) -> &Condvar {
@@ -117,98 +102,17 @@ impl Schedule {
     }
 }
 
-impl State {
-    fn order(&mut self, size: Size) -> &mut FairOrder {
-        match size {
-            Size::Small => &mut self.small,
-            Size::Large => &mut self.large,
-        }
-    }
-
-    /// Takes one large event, or the small events of several peers; empty if none is ready.
-    fn take(&mut self, size: Size) -> Turn {
-        let (mut turn, mut total) = (Turn::default(), 0);
-        while turn.events.len() < MAX_BATCH
-            && total < MAX_BATCH_BYTES
-            && let Some(peer) = self.order(size).pop()
-        {
-            let spent = self.peers.get_mut(&peer).map_or(0, |backlog| backlog.give(&mut turn.events));
-            self.order(size).charge(peer, spent);
-            turn.peers.push(peer);
-            total += spent;
-            if size == Size::Large {
-                break;
-            }
-        }
-        turn
-    }
-
-    fn release(&mut self, peer: NodeId) {
-        match self.peers.get(&peer).and_then(|backlog| backlog.events.front()).map(Size::of) {
-            Some(size) => self.order(size).push(peer),
-            None => drop(self.peers.remove(&peer)),
-        }
-    }
-}
-
-impl Backlog {
-    /// Enqueues an event; drops it and returns false if it exceeds its budget. The first event always fits.
-    fn push(&mut self, event: NetworkEvent) -> bool {
-        if let Some((used, bytes)) = self.budget(&event) {
-            if *used > 0 && *used + bytes > QUEUE_BYTES {
-                return false;
-            }
-            *used += bytes;
-        }
-        self.events.push_back(event);
-        true
-    }
-
-    /// Moves the first event to `batch`, and those after it that fit in [`SMALL_BYTES`] with it. Returns their cost.
-    fn give(&mut self, batch: &mut Vec<NetworkEvent>) -> usize {
-        let mut spent = 0;
-        while batch.len() < MAX_BATCH
-            && let Some(event) =
-                self.events.pop_front_if(|event| spent == 0 || spent + cost(event) <= SMALL_BYTES)
-        {
-            spent += cost(&event);
-            if let Some((used, bytes)) = self.budget(&event) {
-                *used -= bytes;
-            }
-            batch.push(event);
-        }
-        spent
-    }
-
-    /// Returns the budget that an event counts against, and its charge in bytes.
-    fn budget(&mut self, event: &NetworkEvent) -> Option<(&mut usize, usize)> {
-        match event {
-            // Backpressure keeps a link far below this budget, unless its peer keeps opening new streams.
-            NetworkEvent::Frame { .. } => Some((&mut self.frame_bytes, cost(event))),
-            NetworkEvent::Request { .. } | NetworkEvent::Gossip { .. } => {
-                Some((&mut self.request_bytes, event.size().max(MIN_BYTES)))
-            }
-            // These must not be lost. Responses are bounded by this node's own requests.
-            NetworkEvent::Connected(_) | NetworkEvent::Disconnected(_) | NetworkEvent::Response { .. } => {
-                None
-            }
-        }
-    }
-}
-
-fn cost(event: &NetworkEvent) -> usize {
-    event.size().max(MIN_COST)
-}
-
-fn sender(event: &NetworkEvent) -> NodeId {
-    match event {
-        NetworkEvent::Connected(node) | NetworkEvent::Disconnected(node) => *node,
-        NetworkEvent::Frame { from, .. }
-        | NetworkEvent::Gossip { from, .. }
-        | NetworkEvent::Request { from, .. }
-        | NetworkEvent::Response { from, .. } => *from,
-    }
-}
-
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closing_wakes_and_stops_a_waiting_thread() {
+        let schedule = Schedule::default();
+        std::thread::scope(|scope| {
+            let waiting = scope.spawn(|| schedule.next(Size::Large, &Turn::default()));
+            schedule.close();
+            assert!(waiting.join().unwrap().is_none());
+        });
+    }
+}

@@ -34,7 +34,7 @@ fn network_config(seed: u8) -> NetworkConfig {
 }
 
 /// Request events that claim to come from `from`. Their tokens can only be made by a real exchange.
-pub(crate) fn requests(
+fn requests(
     runtime: &tokio::runtime::Runtime,
     from: NodeId,
     bytes: &[u8],
@@ -234,7 +234,7 @@ fn queued_gossip_is_bounded_in_bytes_but_admits_one_message_of_any_size() {
         "what has bounds elsewhere goes"
     );
     drop(jobs.try_recv().unwrap());
-    for _ in 0..QUEUE_BYTES / MIN_BYTES {
+    for _ in 0..QUEUE_BYTES / MIN_REQUEST_BYTES {
         assert!(queue.put(gossip(1)).is_some());
     }
     assert!(queue.put(gossip(1)).is_none());
@@ -287,13 +287,15 @@ impl Workers {
     }
 }
 
-/// `count` seal shares of the group's one member: messages with signatures, like votes.
+/// `count` seal shares of the group's one member: messages with signatures, like votes. Each call has a new height,
+/// because the queue drops copies.
 fn shares(count: usize) -> Message {
+    static HEIGHT: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     let outcome = Outcome {
         chain: CHAIN,
         group: GROUP,
         epoch: Epoch(1),
-        height: 1,
+        height: HEIGHT.fetch_add(1, std::sync::atomic::Ordering::Relaxed),
         block_id: BlockId::default(),
         state_root: Hash::ZERO,
         receipts_root: Hash::ZERO,
@@ -349,7 +351,7 @@ fn one_validator_occupies_only_one_worker_for_large_messages() {
 fn gossip_that_overflows_its_queue_is_counted_as_dropped() {
     let workers = Workers::start(1);
     let _stalled = workers.peer_verifier.signatures.stall();
-    for _ in 0..QUEUE_BYTES / MIN_BYTES + 7 {
+    for _ in 0..QUEUE_BYTES / MIN_REQUEST_BYTES + 7 {
         workers.receive(gossip(TRANSACTIONS, &transactions(1)));
     }
     // Events are dispatched in order, so all gossip is queued or dropped once this is delivered.

@@ -1,6 +1,8 @@
 //! The state of one batch: contents, availability and inclusion in blocks.
 
+use crate::retry::backed_off;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_types::{BatchName, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, ValidatorIndex};
 
@@ -11,8 +13,9 @@ pub(crate) struct BatchEntry {
     /// The contents, or `None` if only the name is known.
     pub(super) contents: Option<Contents>,
     pub(super) availability: Availability,
-    /// The time when the batch was first seen or last retransmitted.
+    /// The time when the batch was first seen or last retransmitted, plus its backoff.
     pub(super) since: Tick,
+    retransmissions: u32,
 }
 
 /// A locally stored batch.
@@ -78,7 +81,7 @@ impl BatchEntry {
     /// A batch known only by name.
     pub(super) fn named(now: Tick, name: BatchName) -> BatchEntry {
         let availability = Availability::Acknowledged(BTreeMap::new());
-        BatchEntry { name, contents: None, availability, since: now }
+        BatchEntry { name, contents: None, availability, since: now, retransmissions: 0 }
     }
 
     /// The member that the batch is attributed to, if its contents are stored here.
@@ -91,9 +94,10 @@ impl BatchEntry {
         self.contents.as_ref().map_or(&[], |contents| &contents.transactions)
     }
 
-    /// Records a retransmission.
-    pub(crate) fn sent(&mut self, now: Tick) {
-        self.since = now;
+    /// Records a retransmission. The batch was overdue after `delay`, and will be again after a longer one.
+    pub(crate) fn sent(&mut self, now: Tick, delay: Duration) {
+        self.retransmissions += 1;
+        self.since = Tick(now.0 + backed_off(delay, self.retransmissions) - delay);
     }
 
     /// Stops withholding the batch's transactions from inline proposal, and returns them if they were

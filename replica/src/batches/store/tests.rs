@@ -213,8 +213,13 @@ fn a_long_pending_batch_becomes_overdue_and_then_counts_as_sent() {
     let later = Tick(Duration::from_secs(3));
     let overdue: Vec<BatchName> = batches.overdue(NOW).map(|entry| entry.name).collect();
     assert_eq!(overdue, [name(1)]);
-    batches.overdue(NOW).for_each(|entry| entry.sent(later));
+    batches.overdue(NOW).for_each(|entry| entry.sent(later, later.0));
     assert_eq!(batches.overdue(NOW).count(), 0);
+    let waits = [1, 2].map(|_| {
+        batches.overdue(Tick(Duration::MAX)).for_each(|entry| entry.sent(NOW, later.0));
+        (0..).find(|second| batches.overdue(Tick(NOW.0 + Duration::from_secs(*second))).count() > 0)
+    });
+    assert_eq!(waits, [Some(9), Some(9)], "further retransmissions wait four times as long");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The hardware model for performance prediction: CPU time, bandwidth and inter-region latency. In all other runs,
+//! The hardware model for performance prediction and overload: CPU time, bandwidth and inter-region latency. In all other runs,
 //! computation takes no virtual time.
 
 use crate::world::{NodeEvent, ReplicaEvent};
@@ -102,6 +102,11 @@ impl Machines {
         self.take(now_us, at, work)
     }
 
+    /// Charges a node's CPU for urgent work and returns the delay until it is done, in microseconds.
+    pub(crate) fn occupy(&mut self, now_us: u64, at: usize, ns: u64) -> u64 {
+        self.take(now_us, at, Work { ns, is_urgent: true })
+    }
+
     fn take(&mut self, now_us: u64, at: usize, Work { ns: alone, is_urgent }: Work) -> u64 {
         let Some(Hardware { cores, .. }) = self.hardware else { return 0 };
         let Some(machine) = self.machine(at) else { return 0 };
@@ -170,9 +175,11 @@ impl Costs {
             NodeEvent::Replica(_, ReplicaEvent::Load(list)) => {
                 Some(Work { ns: self.transaction * list.len() as u64, is_urgent: false })
             }
-            NodeEvent::Replica(..) | NodeEvent::PeerChanged(_) | NodeEvent::Disk(_) | NodeEvent::Sync(_) => {
-                None
-            }
+            NodeEvent::Replica(..)
+            | NodeEvent::PeerChanged(_)
+            | NodeEvent::Disk(_)
+            | NodeEvent::Sync(_)
+            | NodeEvent::Verified(_) => None,
         }
     }
 }

@@ -3,6 +3,7 @@
 use crate::world::{ReplicaEvent, World};
 use witan_ledger::{Directory, MemoryStore, Store as _};
 use witan_replica::Event;
+use witan_types::committee::LARGE_GROUP;
 use witan_types::{GroupId, Height, IdentifiedTransaction};
 
 /// The interval at which a closed replica's writes are checked, in microseconds. It exceeds the delay of their reports.
@@ -69,11 +70,21 @@ impl World {
         }
     }
 
-    /// Lets a root replica compare branches with a peer, in the scenarios in which they can differ.
+    /// Reports a peer's release in the scenarios in which that matters: branches can differ, or votes are collected.
     pub(crate) fn identify(&mut self, at: usize, group: GroupId, peer: witan_types::NodeId) {
-        if group == GroupId::ROOT && self.scenario.recovers() {
+        let collects = self.scenario.nodes >= LARGE_GROUP
+            && [Some(self.home(at)), self.index_of(&peer)]
+                .into_iter()
+                .flatten()
+                .all(|node| !self.is_old_release(node));
+        if group == GroupId::ROOT && (self.scenario.recovers() || collects) {
             self.step(at, group, Event::PeerProtocol(peer, Some(witan_types::NEWEST_PROTOCOL)));
         }
+    }
+
+    /// Whether a node of a large network collects no votes. With every third seed, two nodes do not.
+    fn is_old_release(&self, node: usize) -> bool {
+        self.is_unprotected() || (self.scenario.seed.is_multiple_of(3) && (1..=2).contains(&node))
     }
 
     /// Closes a replica to drop its blocks above `kept`, or all of them.

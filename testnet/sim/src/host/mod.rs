@@ -3,6 +3,7 @@
 pub(crate) mod disk;
 pub(crate) mod hardware;
 mod hosting;
+pub(crate) mod ingress;
 pub(crate) mod ledger_writer;
 mod member;
 pub(crate) mod node;
@@ -57,6 +58,7 @@ impl World {
             connections,
             rewinds,
             sync: None,
+            ingress: Default::default(),
         });
         let known = self.directory_of(at);
         if self.scenario.recovers() {
@@ -464,6 +466,7 @@ impl World {
                 return self.recoveries.timeline.acknowledged(self.now_us, &commit.outcome);
             }
             self.locking.committed(commit);
+            self.overload.committed(commit);
             let stalled = self.faults.stalled();
             self.stall.committed(commit, stalled);
             for receipt in &commit.receipts {

@@ -1,6 +1,7 @@
 //! The state of a simulated node: one process on one machine, and the groups that it hosts.
 
 use super::disk::Disk;
+use super::ingress::Ingress;
 use super::ledger_writer::LedgerWriter;
 use super::state_sync::SyncProcess;
 use crate::checkers::{Order, WriteAhead};
@@ -47,6 +48,7 @@ pub(crate) struct Process {
     pub(crate) rewinds: BTreeMap<GroupId, Option<Height>>,
     /// Present in runs with pruning or recoveries.
     pub(crate) sync: Option<SyncProcess>,
+    pub(crate) ingress: Ingress,
 }
 
 /// One group on one node: the state that survives crashes.

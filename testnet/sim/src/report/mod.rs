@@ -7,6 +7,7 @@ use crate::checkers::Promise;
 use crate::faults::FaultKind;
 use crate::faults::crash_points::{Crashed, Step};
 use crate::faults::timetable::Course;
+use crate::workload::overload::OverloadReport;
 use crate::workload::prediction::Prediction;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -115,6 +116,9 @@ pub struct Report {
     /// The predicted performance, if this was a prediction run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prediction: Option<Prediction>,
+    /// The measurements of a run under overload.
+    #[serde(skip)]
+    pub overload: OverloadReport,
 }
 
 /// Counts of the completed epoch changes of all groups, and of the faults that concern them. One change may be of

@@ -75,11 +75,19 @@ impl Scenario {
         (0..).map(key).filter(is_of_group).take(ACCOUNTS).collect()
     }
 
-    /// Returns the chain parameters. Except in predictions, timeouts are short, so that much happens in little virtual
-    /// time.
+    /// Returns the chain parameters. Except on modelled hardware, timeouts are short, so that much happens in little
+    /// virtual time.
     pub(crate) fn parameters(&self) -> Parameters {
         if let Plan::Prospect(_) = *self.inner_plan() {
             return Parameters::default();
+        }
+        if let Plan::Overload(_) = *self.inner_plan() {
+            // The liveness check needs a few blocks from an idle group.
+            return Parameters {
+                idle_interval_ms: 3_000,
+                max_block_bytes: flood::BLOCK_BYTES,
+                ..Parameters::default()
+            };
         }
         let block_time_ms = match self.seed % 3 {
             0 => 0,
@@ -105,7 +113,9 @@ impl Scenario {
     pub(crate) fn mempool(&self) -> Limits {
         match *self.inner_plan() {
             // A few accounts sign the whole load, so lift the per-signer limit.
-            Plan::Prospect(_) => Limits { max_per_signer: usize::MAX, ..Limits::default() },
+            Plan::Prospect(_) | Plan::Overload(_) => {
+                Limits { max_per_signer: usize::MAX, ..Limits::default() }
+            }
             Plan::Flood(flood) => flood.mempool(),
             _ => MEMPOOL,
         }
@@ -113,13 +123,18 @@ impl Scenario {
 
     /// Returns the ranges of the random delays.
     pub(crate) fn delays(&self) -> Delays {
-        if let Plan::Prospect(_) = *self.inner_plan() { Delays::REALISTIC } else { Delays::WIDE }
+        if let Plan::Prospect(_) | Plan::Overload(_) = *self.inner_plan() {
+            Delays::REALISTIC
+        } else {
+            Delays::WIDE
+        }
     }
 
-    /// Returns the hardware model, which is empty except in predictions.
+    /// Returns the hardware model, which is empty unless the plan has one.
     pub(crate) fn machines(&self) -> Machines {
         match self.inner_plan() {
             Plan::Prospect(prospect) => Machines::new(prospect.hardware),
+            Plan::Overload(overload) => Machines::new(overload.hardware),
             _ => Machines::default(),
         }
     }

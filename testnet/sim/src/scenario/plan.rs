@@ -9,6 +9,7 @@ use crate::report::trace::TraceEvent;
 use crate::scenario::Epochs;
 use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
+use crate::workload::overload::{self, Overload};
 use crate::workload::prediction::Prospect;
 use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
@@ -68,6 +69,8 @@ pub enum Plan {
         /// The number of the block among those that advance the move, from 1. With 0, no node crashes.
         step: u64,
     },
+    /// A disturbance of a network on modelled hardware, with the node's queues.
+    Overload(Overload),
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -149,6 +152,7 @@ impl World {
                 let timetable = Arc::clone(timetable);
                 self.begin_timetable(&timetable);
             }
+            Plan::Overload(_) => self.schedule(overload::DISTURBS_AT, SimEvent::PlanStep),
             Plan::Prospect(prospect) => self.begin_prediction(prospect.lasts),
             Plan::Flood(_) => {
                 self.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
@@ -166,6 +170,7 @@ impl World {
                 self.apply_faults();
             }
             Plan::Prospect(_) => self.begin_to_measure(),
+            Plan::Overload(overload) => self.disturb(overload),
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::CrashInPipeline(_) => self.fill_pipeline(),

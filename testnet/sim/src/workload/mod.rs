@@ -6,5 +6,6 @@ mod leases;
 mod membership;
 pub(crate) mod moves;
 pub(crate) mod operators;
+pub(crate) mod overload;
 pub(crate) mod prediction;
 pub(crate) mod shards;

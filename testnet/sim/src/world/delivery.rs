@@ -3,10 +3,11 @@
 use super::{Delivery, NodeEvent, Packet, ReplicaEvent, World, WriterEvent};
 use crate::checkers::{Promise, ensure};
 use crate::faults::crash_points::Step;
+use crate::host::ingress::Verified;
 use crate::host::state_sync::STATE_SYNC;
 use crate::report::trace::TraceEvent;
 use std::sync::Arc;
-use witan_replica::{Event, NoCache, Origin, Source, Timer};
+use witan_replica::{Event, Origin, Source, Timer};
 use witan_types::{Envelope, GroupId, IdentifiedTransaction};
 
 /// Retry delay for a submission that is rejected after the heal, in microseconds.
@@ -37,6 +38,7 @@ impl World {
             NodeEvent::Message(Packet { group, bytes, .. })
                 if self.message_crash_point(at, group, &bytes, true) => {}
             NodeEvent::Message(packet) => self.message(at, packet),
+            NodeEvent::Verified(size) => self.end_turn(at, size),
             NodeEvent::PeerChanged(peer) => self.peer_changed(at, peer),
             NodeEvent::Replica(group, event) => self.deliver_to_replica(at, group, event),
         }
@@ -106,15 +108,31 @@ impl World {
     }
 
     fn message(&mut self, at: usize, packet: Packet) {
-        let Packet { from, group, delivery, bytes } = packet;
-        let line = TraceEvent::Message { from, delivery, bytes: Arc::clone(&bytes) };
-        self.trace.event_in(self.now_us, at, group, line);
+        let line = TraceEvent::Message {
+            from: packet.from,
+            delivery: packet.delivery,
+            bytes: Arc::clone(&packet.bytes),
+        };
+        self.trace.event_in(self.now_us, at, packet.group, line);
         self.messages += 1;
-        let is_stale = matches!(delivery, Delivery::Response(id) if !self.is_outstanding(at, id));
-        let Some(sender) = self.ids.get(from).copied().filter(|_| !is_stale) else { return };
-        let process = self.node(at).process.as_ref().filter(|process| process.host.group(group).is_some());
-        let Some(verifier) = process.and_then(|process| process.verifiers.get(&group)) else { return };
-        let message = match verifier.verify(&NoCache, sender, &bytes) {
+        if !matches!(packet.delivery, Delivery::Response(id) if !self.is_outstanding(at, id)) {
+            self.receive(at, packet);
+        }
+    }
+
+    /// Delivers verified messages in order, unless the node crashes partway.
+    pub(crate) fn deliver_verified(&mut self, at: usize, all: Vec<Verified>) {
+        let incarnation = self.node(at).incarnation;
+        for verified in all {
+            if self.node(at).incarnation == incarnation {
+                self.on_verified(at, verified);
+            }
+        }
+    }
+
+    fn on_verified(&mut self, at: usize, (Packet { from, group, delivery, .. }, result): Verified) {
+        let Some(sender) = self.ids.get(from).copied() else { return };
+        let message = match result {
             Ok(message) => message,
             Err(why) => {
                 let verdict = self.accountability.rejected(at, self.home(from), &why);

@@ -32,6 +32,7 @@ use crate::scenario::{GENESIS_MS, Scenario};
 use crate::workload::clients::Clients;
 use crate::workload::moves::MoveWorkload;
 use crate::workload::operators::SimOperators;
+use crate::workload::overload::OverloadWatch;
 use crate::workload::prediction::{LoadMeter, Prediction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,6 +40,7 @@ use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
 use witan_ledger::Directory;
 use witan_replica::attack::Attack;
+use witan_replica::host::inbound::Size;
 use witan_replica::{Now, Timer, WriteSeq};
 use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId, SecretKey};
 
@@ -73,6 +75,8 @@ pub(crate) enum NodeEvent {
     PeerChanged(usize),
     Disk(WriterEvent),
     Sync(SyncEvent),
+    /// A verification thread has finished its turn.
+    Verified(Size),
     /// An event for one of the node's groups.
     Replica(GroupId, ReplicaEvent),
 }
@@ -189,6 +193,7 @@ pub(crate) struct World {
     /// The observations for a scenario file's verdict.
     pub(crate) course: Course,
     pub(crate) meter: LoadMeter,
+    pub(crate) overload: OverloadWatch,
     /// The result of a prediction run.
     pub(crate) prediction: Option<Prediction>,
     /// The time at which all faults healed.
@@ -261,6 +266,7 @@ impl World {
             course: Course::default(),
             client_pause_us,
             meter: LoadMeter::default(),
+            overload: OverloadWatch::default(),
             prediction: None,
             healed_us: None,
             counts: false,
@@ -481,8 +487,11 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
     Node {
         incarnation: 0,
-        // Timetables and predictions have no baseline clock error; only explicit faults skew their clocks.
-        skew_ms: if matches!(*scenario.inner_plan(), Plan::Timetable(_) | Plan::Prospect(_)) {
+        // Timetables and runs on modelled hardware have no baseline clock error; only explicit faults skew their clocks.
+        skew_ms: if matches!(
+            *scenario.inner_plan(),
+            Plan::Timetable(_) | Plan::Prospect(_) | Plan::Overload(_)
+        ) {
             0
         } else {
             drawn_ms

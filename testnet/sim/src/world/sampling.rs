@@ -33,6 +33,7 @@ impl World {
         self.retry_leader_faults();
         self.count_leading_time();
         self.update_batch_delay();
+        self.check_overload();
         let honest: Vec<usize> = self.honest().collect();
         for at in honest {
             for group in self.groups_of(at) {
@@ -213,6 +214,7 @@ impl World {
             violation: self.violation,
             course: self.course,
             prediction: self.prediction,
+            overload: self.overload.report,
         }
     }
 }

@@ -99,6 +99,7 @@ impl NodeBackend {
             max_drift_ms: self.genesis.parameters.max_drift_ms,
             max_tx_lifetime_ms: self.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
+            queues: self.shared.backlog().ages(now),
             space,
             locks: Vec::new(),
             stuck_moves: Vec::new(),

@@ -45,6 +45,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     node::syncing(situation, &mut found);
     node::space(situation, &mut found);
     node::mempool(situation, &mut found);
+    node::overloaded(situation, &mut found);
     node::disk(situation, &mut found);
     network::accused(situation, &mut found);
     network::locks(situation, &mut found);

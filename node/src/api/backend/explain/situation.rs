@@ -1,5 +1,6 @@
 //! The input facts of a diagnosis.
 
+use crate::health::backlog::QueueAges;
 use crate::health::disk::DiskFigures;
 use crate::health::space::Space;
 use std::collections::BTreeMap;
@@ -52,6 +53,7 @@ pub(super) struct Situation {
     /// The maximum distance from block time to a transaction's expiry.
     pub(super) max_tx_lifetime_ms: u64,
     pub(super) disk: DiskFigures,
+    pub(super) queues: QueueAges,
     pub(super) space: Space,
     /// The locks of cross-shard transactions, oldest first.
     pub(super) locks: Vec<Lock>,

@@ -355,6 +355,24 @@ fn low_disk_space_is_reported_and_the_node_stays_ready() {
 }
 
 #[test]
+fn overload_is_reported_with_the_age_of_the_queue() {
+    let waits = |messages, transactions| {
+        let [messages, transactions] = [messages, transactions].map(Duration::from_millis);
+        Situation { queues: crate::health::backlog::QueueAges { messages, transactions }, ..well() }
+    };
+    check([
+        (waits(999, 999), true, &[], "n0 is healthy"),
+        (
+            waits(3_200, 5_000),
+            true,
+            &["OVERLOADED"],
+            "n0 is overloaded: messages from validators wait 3.2 s in its queue.",
+        ),
+        (waits(10, 1_500), true, &["OVERLOADED"], "n0 is overloaded: transactions wait 1.5 s in its queue."),
+    ]);
+}
+
+#[test]
 fn a_slow_disk_is_reported_and_the_node_stays_ready() {
     let disk = |syncs, ms, under_way: Option<u64>| {
         let took = Duration::from_millis(ms);

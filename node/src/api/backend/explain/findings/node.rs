@@ -14,6 +14,8 @@ const SLOW_SYNC: Duration = Duration::from_millis(500);
 const MIN_SYNCS: usize = 3;
 /// The time after which an unfinished fsync counts as hung.
 const HUNG_SYNC: Duration = Duration::from_secs(2);
+/// The wait inside the node from which it counts as overloaded. By default, a view times out after as long.
+const OVERLOADED_AFTER: Duration = Duration::from_secs(1);
 /// The time without a block after which a full mempool makes the node not ready.
 const FULL_FOR: Duration = Duration::from_secs(5);
 
@@ -252,6 +254,22 @@ pub(super) fn space(situation: &Situation, found: &mut Vec<Found>) {
         let text =
             format!("Group {group} refuses new writes because disk space is low on {}.", listed(&names));
         found.push(info("LOW_DISK", Some(*group), &names, text, fix(&listed(&names))));
+    }
+}
+
+/// Reports long queues. The node stays ready, because taking it out of service would overload the others.
+pub(super) fn overloaded(situation: &Situation, found: &mut Vec<Found>) {
+    let (me, queues) = (situation.node.as_str(), situation.queues);
+    let (age, what) = match queues.messages >= OVERLOADED_AFTER {
+        true => (queues.messages, "messages from validators"),
+        false => (queues.transactions, "transactions"),
+    };
+    if age >= OVERLOADED_AFTER {
+        let age = seconds(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+        let text = format!("{me} is overloaded: {what} wait {age} in its queue.");
+        let fix =
+            format!("Reduce the load, or give {me} more CPU. Check for other busy processes on its host.");
+        found.push(info("OVERLOADED", None, &[me], text, fix));
     }
 }
 

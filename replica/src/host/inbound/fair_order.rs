@@ -9,7 +9,7 @@ const MAX_REMEMBERED: usize = 1_024;
 
 /// The order in which waiting peers are served.
 #[derive(Debug, Default)]
-pub(crate) struct FairOrder {
+pub struct FairOrder {
     /// Virtual time: the start tag of the peer served last.
     now: u64,
     arrivals: u64,
@@ -21,28 +21,29 @@ pub(crate) struct FairOrder {
 
 impl FairOrder {
     /// Adds a peer that is not waiting yet.
-    pub(crate) fn push(&mut self, peer: NodeId) {
+    pub fn push(&mut self, peer: NodeId) {
         let start = self.finish.get(&peer).map_or(self.now, |finish| self.now.max(*finish));
         self.arrivals = self.arrivals.wrapping_add(1);
         self.waiting.insert((start, self.arrivals), peer);
     }
 
     /// Removes the peer to serve next. The caller must [`FairOrder::charge`] it before popping another.
-    pub(crate) fn pop(&mut self) -> Option<NodeId> {
+    pub fn pop(&mut self) -> Option<NodeId> {
         let ((start, _), peer) = self.waiting.pop_first()?;
         self.now = start;
         Some(peer)
     }
 
     /// Records the cost of the turn that the peer has just been given.
-    pub(crate) fn charge(&mut self, peer: NodeId, cost: usize) {
+    pub fn charge(&mut self, peer: NodeId, cost: usize) {
         if self.finish.len() >= MAX_REMEMBERED {
             self.finish.clear();
         }
         self.finish.insert(peer, self.now.saturating_add(cost as u64));
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether no peer is waiting.
+    pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 }

@@ -1,0 +1,148 @@
+//! The recipients of votes and the pace of retransmissions, which both depend on the group's size.
+//!
+//! In a small group every member broadcasts its votes. In a large one that takes too many messages, so a member sends
+//! them to a *collector*, which broadcasts the certificate. Retransmissions are always broadcast, so a faulty collector
+//! causes only a delay. Members that run an older release collect nothing and get every vote.
+
+use crate::engine::{Setup, To};
+use std::time::Duration;
+use witan_types::{Committee, SignerSet, ValidatorIndex};
+
+/// The longest retransmission delay is one base timeout for each this many members, up to [`MAX_STRETCH`].
+const MEMBERS_PER_STRETCH: usize = 8;
+const MAX_STRETCH: usize = 8;
+
+/// One member's choice of recipients.
+#[derive(Clone, Debug)]
+pub struct Fanout {
+    me: ValidatorIndex,
+    others: SignerSet,
+    /// See [`Input::Collectors`](crate::engine::Input::Collectors).
+    collectors: SignerSet,
+}
+
+impl Fanout {
+    /// Starts with broadcasts only.
+    pub fn new(committee: &Committee, me: ValidatorIndex) -> Fanout {
+        let others = committee.validators().filter(|member| *member != me).collect();
+        Fanout { me, others, collectors: SignerSet::default() }
+    }
+
+    /// Sets the members that take part in collection, and returns those that are new.
+    pub fn set_collectors(&mut self, collectors: SignerSet) -> Vec<ValidatorIndex> {
+        let before = std::mem::replace(&mut self.collectors, collectors);
+        collectors.iter().filter(|member| !before.contains(*member)).collect()
+    }
+
+    /// Whether any other member takes part in collection.
+    pub fn collects(&self) -> bool {
+        self.collectors.count() > 0
+    }
+
+    /// Whether a member is connected and takes part in collection.
+    pub fn is_collector(&self, member: ValidatorIndex) -> bool {
+        self.collectors.contains(member) || (member == self.me && self.collects())
+    }
+
+    /// The recipients of a vote that `collector` collects, and `second` too, if there is one.
+    pub fn of_vote(&self, collector: ValidatorIndex, second: Option<ValidatorIndex>) -> Vec<To> {
+        if !self.is_collector(collector) {
+            return vec![To::All];
+        }
+        let needs_it = |member: &ValidatorIndex| {
+            *member == collector || Some(*member) == second || !self.collectors.contains(*member)
+        };
+        self.others.iter().filter(needs_it).map(To::One).collect()
+    }
+
+    /// The recipients of a certificate that this member has formed from the votes meant for `collector`.
+    pub fn of_certificate(&self, collector: ValidatorIndex) -> Vec<To> {
+        match collector == self.me && self.collects() {
+            true if self.collectors == self.others => vec![To::All],
+            true => self.collectors.iter().map(To::One).collect(),
+            false => Vec::new(),
+        }
+    }
+}
+
+/// The backoff of a large group's retransmissions. A broadcast by every member can itself delay the next block beyond the
+/// next retransmission, so progress lowers the backoff by one step and does not reset it.
+#[derive(Clone, Debug, Default)]
+pub struct Backoff {
+    doublings: u32,
+    has_fired: bool,
+}
+
+impl Backoff {
+    /// The doublings that take half a base timeout to the longest delay.
+    const MAX_DOUBLINGS: u32 = MAX_STRETCH.ilog2() + 1;
+
+    /// Records a retransmission.
+    pub fn on_retransmission(&mut self) {
+        *self = Backoff { doublings: (self.doublings + 1).min(Backoff::MAX_DOUBLINGS), has_fired: true };
+    }
+
+    /// Records that the awaited round, block or seal is done.
+    pub fn on_progress(&mut self) {
+        if !std::mem::take(&mut self.has_fired) {
+            self.doublings = self.doublings.saturating_sub(1);
+        }
+    }
+
+    /// The delay before the next retransmission, in a group of `members` with this base timeout.
+    pub fn delay(&self, members: usize, base: Duration) -> Duration {
+        let stretch = u32::try_from((members / MEMBERS_PER_STRETCH).clamp(1, MAX_STRETCH)).unwrap_or(1);
+        (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(stretch))
+    }
+
+    /// Like [`Backoff::delay`], but at least `shortest`, and just that without collection.
+    pub(crate) fn stretch(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
+        let delay = self.delay(setup.committee.size(), setup.base_timeout).min(setup.max_timeout / 2);
+        if fanout.collects() { delay.max(shortest) } else { shortest }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use witan_types::{FaultModel, PublicKey};
+
+    fn fanout(collectors: impl IntoIterator<Item = u16>) -> Fanout {
+        let committee = Committee::new(vec![PublicKey([0; 32]); 16], FaultModel::Byzantine);
+        let mut fanout = Fanout::new(&committee, ValidatorIndex(0));
+        fanout.set_collectors(collectors.into_iter().map(ValidatorIndex).collect());
+        fanout
+    }
+
+    fn to(members: impl IntoIterator<Item = u16>) -> Vec<To> {
+        members.into_iter().map(ValidatorIndex).map(To::One).collect()
+    }
+
+    #[test]
+    fn older_members_get_every_vote_and_no_certificate() {
+        let [me, new, next, old] = [0, 3, 4, 15].map(ValidatorIndex);
+        assert_eq!(fanout(1..16).of_vote(new, Some(next)), to([3, 4]));
+        assert_eq!(fanout(1..14).of_vote(new, None), to([3, 14, 15]));
+        assert_eq!(fanout(1..14).of_vote(me, None), to([14, 15]));
+        assert_eq!(fanout(1..14).of_vote(old, Some(next)), [To::All]);
+        assert_eq!(fanout([]).of_vote(me, None), [To::All]);
+        assert_eq!(fanout(1..16).of_certificate(me), [To::All]);
+        assert_eq!(fanout(1..14).of_certificate(me), to(1..14));
+        assert_eq!([fanout(1..16).of_certificate(new), fanout([]).of_certificate(me)], [[], []]);
+    }
+
+    #[test]
+    fn the_delay_doubles_while_every_round_needs_a_retransmission_and_then_falls() {
+        let mut backoff = Backoff::default();
+        let mut round = |retransmits| {
+            if retransmits {
+                backoff.on_retransmission();
+            }
+            backoff.on_progress();
+            [16, 128].map(|members| backoff.delay(members, Duration::from_secs(1)).as_millis())
+        };
+        let rising = [[1_000, 1_000], [2_000, 2_000], [2_000, 4_000], [2_000, 8_000], [2_000, 8_000]];
+        assert_eq!([true; 5].map(&mut round), rising);
+        assert_eq!([false; 4].map(&mut round), [[2_000, 4_000], [2_000, 2_000], [1_000, 1_000], [500, 500]]);
+    }
+}

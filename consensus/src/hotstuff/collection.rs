@@ -1,0 +1,68 @@
+//! Vote collection: a block's proposer collects its votes and order votes, and broadcasts the certificates.
+
+use super::HotStuff;
+use super::certificate::{OrderCertificate, Round};
+use super::message::{Certificates, Message, Vote};
+use super::state::SafetyState;
+use crate::engine::To;
+use crate::statement::{Settled, Statement};
+use witan_types::{BlockId, ValidatorIndex, Wire};
+
+/// The Borsh tags of [`Message::Vote`], [`Message::OrderVote`] and [`Message::Timeout`].
+const STATEMENT_TAGS: [u8; 3] = [1, 2, 3];
+
+impl HotStuff {
+    /// Sends a vote, an order vote or a timeout for the first time.
+    pub(super) fn send_signed(&mut self, message: &Message) {
+        let recipients = match message {
+            _ if !self.fanout.collects() => None,
+            // The next leader collects too, so that a proposer cannot make it late by withholding the certificate.
+            Message::Vote(vote) => {
+                self.recipients(vote, self.leader_above(vote.block, vote.round.saturating_add(1)))
+            }
+            Message::OrderVote(vote) => self.recipients(vote, None),
+            _ => None,
+        };
+        if self.fanout.collects() {
+            // The collector gets the full delay before the fallback.
+            self.running.resend = None;
+        }
+        let recipients = recipients.unwrap_or_else(|| vec![To::All]);
+        self.out.send.extend(recipients.into_iter().map(|to| (to, message.clone())));
+    }
+
+    fn recipients(&self, vote: &Vote, second: Option<ValidatorIndex>) -> Option<Vec<To>> {
+        Some(self.fanout.of_vote(self.tree.place(vote.block)?.proposer, second))
+    }
+
+    /// Broadcasts a certificate that was just formed for `block`, if this member is its collector. It need not wait for
+    /// the disk, because a member counts its own vote only once that is durable.
+    pub(super) fn announce(&mut self, block: BlockId, order: Option<&OrderCertificate>) {
+        let Some(place) = self.tree.place(block) else { return };
+        for to in self.fanout.of_certificate(place.proposer) {
+            let certificates =
+                Certificates { high_qc: self.state.high_qc.clone(), tc: None, order: order.cloned() };
+            self.out.at_once.push((to, Message::Certificates(certificates)));
+        }
+    }
+}
+
+fn vote(is_final: bool, round: Round, block: BlockId) -> Statement {
+    Statement::Vote { is_final, view: round, number: round, block }
+}
+
+pub(super) fn statement(bytes: &[u8]) -> Option<Statement> {
+    bytes.first().filter(|tag| STATEMENT_TAGS.contains(tag))?;
+    match Message::decode(bytes).ok()? {
+        Message::Vote(it) => Some(vote(false, it.round, it.block)),
+        Message::OrderVote(it) => Some(vote(true, it.round, it.block)),
+        Message::Timeout(it) => Some(Statement::Report { view: it.round, covers: it.high_qc.round }),
+        _ => None,
+    }
+}
+
+pub(super) fn settled(state: &SafetyState) -> Settled {
+    let certified = vote(false, state.high_qc.round, state.high_qc.block);
+    let ordered = state.order.as_ref().map(|order| vote(true, order.round, order.block));
+    Settled { view: state.round(), number: state.round(), votes: [Some(certified), ordered] }
+}

@@ -1,0 +1,91 @@
+//! Vote collection: a height's leader collects its prepares and commits, and broadcasts the certificates.
+
+use super::certificate::{Finality, Kind, PreparedCertificate, point};
+use super::message::{Message, Prepare, Vote};
+use super::rules::{Point, View};
+use super::{Pbft, leader_of};
+use crate::engine::To;
+use crate::statement::{Settled, Statement};
+use witan_types::{Height, QuorumSignatures, ValidatorIndex, Wire};
+
+/// The Borsh tags of [`Message::Prepare`], [`Message::Commit`] and [`Message::ViewChange`].
+const STATEMENT_TAGS: [u8; 3] = [1, 2, 3];
+
+impl Pbft {
+    fn collector(&self, view: View, height: Height) -> ValidatorIndex {
+        leader_of(view, height, self.setup.committee.size())
+    }
+
+    /// Sends a proposal, a vote or a view change for the first time.
+    pub(super) fn send_signed(&mut self, message: Message) {
+        match &message {
+            Message::Prepare(Prepare { vote, .. }) | Message::Commit(vote) if self.fanout.collects() => {
+                if vote.block.height == self.decided.height.saturating_add(1) {
+                    // The collector gets the full delay before the fallback.
+                    self.running.resend = None;
+                }
+                let recipients = self.fanout.of_vote(self.collector(vote.view, vote.block.height), None);
+                self.out.send.extend(recipients.into_iter().map(|to| (to, message.clone())));
+            }
+            _ => self.out.send.push((To::All, message)),
+        }
+    }
+
+    /// Broadcasts a certificate that was just formed, if this member is its collector. It need not wait for the disk,
+    /// because a member counts its own vote only once that is durable.
+    pub(super) fn announce(&mut self, view: View, height: Height, certificate: impl FnOnce() -> Message) {
+        let recipients = self.fanout.of_certificate(self.collector(view, height));
+        if !recipients.is_empty() {
+            let certificate = certificate();
+            self.out.at_once.extend(recipients.into_iter().map(|to| (to, certificate.clone())));
+        }
+    }
+
+    pub(super) fn on_prepared(&mut self, certificate: PreparedCertificate) {
+        let (view, block) = (certificate.view, point(&certificate.header));
+        // Counting exposes a signer that has prepared another block, such as a leader with two proposals.
+        for (signer, signature) in certificate.signatures.iter() {
+            self.count(Kind::Prepare, signer, &Vote { view, block, signature });
+        }
+        // The tally may lack such a signer, so the certificate is kept whole.
+        if view == self.promises.view && (self.decided.height + 1..=self.window_end()).contains(&block.height)
+        {
+            self.prepared.insert(block.height, certificate);
+        }
+    }
+
+    /// The signatures of a collector's prepared certificate for this block.
+    pub(super) fn collected(&self, view: View, block: Point) -> Option<QuorumSignatures> {
+        let certificate = self.prepared.get(&block.height)?;
+        ((certificate.view, point(&certificate.header)) == (view, block))
+            .then(|| certificate.signatures.clone())
+    }
+
+    pub(super) fn settled_votes(&self) -> Settled {
+        let commit = self.promises.slots.values().rev().find_map(|slot| slot.commit.as_ref());
+        let prepared = commit.map(|commit| vote(false, commit.given.vote.view, commit.given.vote.block));
+        let committed = match self.last_final.finality {
+            Finality::Commits(view, _) => {
+                Some(vote(true, view, Point { height: self.decided.height, id: self.decided.id }))
+            }
+            Finality::Base | Finality::Seal(_) => None,
+        };
+        Settled { view: self.entered_view(), number: self.decided.height, votes: [prepared, committed] }
+    }
+}
+
+fn vote(is_final: bool, view: View, block: Point) -> Statement {
+    Statement::Vote { is_final, view, number: block.height, block: block.id }
+}
+
+pub(super) fn statement(bytes: &[u8]) -> Option<Statement> {
+    bytes.first().filter(|tag| STATEMENT_TAGS.contains(tag))?;
+    match Message::decode(bytes).ok()? {
+        Message::Prepare(it) => Some(vote(false, it.vote.view, it.vote.block)),
+        Message::Commit(it) => Some(vote(true, it.view, it.block)),
+        Message::ViewChange(it) => {
+            Some(Statement::Report { view: it.view.saturating_sub(1), covers: it.decided.header.height })
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,103 @@
+//! A cache of validators' signatures that were found valid.
+//!
+//! Certificates repeat the signatures of votes, and many messages repeat a certificate. Each signer has its own
+//! entries, so a Byzantine validator that signs without end evicts only its own.
+
+use crate::crypto::{PublicKey, Scheme, Signature, Signed};
+use crate::hash::{Hash, sha256};
+use crate::lookup::Lookup;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The capacity of each of a signer's two generations. When the newer one fills, the older one is discarded.
+const GENERATION: usize = 56;
+/// The maximum number of signers, twice the validators of a network. Reaching it clears the cache.
+const MAX_SIGNERS: usize = 256;
+
+/// The cache. Clones share it, and all are equal, because its contents never change a verdict.
+#[derive(Clone, Debug, Default)]
+pub struct VerifiedSignatures(Arc<Mutex<State>>);
+
+/// The totals of a [`VerifiedSignatures`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct SignatureCounts {
+    /// The signatures that were looked up.
+    pub presented: u64,
+    /// Those that were not cached, and so had to be verified.
+    pub verified: u64,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    signers: Lookup<PublicKey, [Generation; 2]>,
+    counts: SignatureCounts,
+}
+
+/// Maps a signature to its scheme and the hash of the signed bytes.
+type Generation = Lookup<Signature, (Scheme, Hash)>;
+
+impl PartialEq for VerifiedSignatures {
+    fn eq(&self, _: &VerifiedSignatures) -> bool {
+        true
+    }
+}
+
+impl Eq for VerifiedSignatures {}
+
+impl VerifiedSignatures {
+    /// Returns the totals so far.
+    pub fn counts(&self) -> SignatureCounts {
+        self.lock().counts
+    }
+
+    /// Returns the items that are not cached, each with its position.
+    pub(crate) fn unknown(&self, scheme: Scheme, items: Vec<Signed>) -> Vec<(usize, Signed)> {
+        let (digests, mut state) = (digests(&items), self.lock());
+        let is_cached = |item: &Signed, digest: &Hash| {
+            let mut generations = state.signers.get(&item.key).into_iter().flatten();
+            generations.any(|generation| generation.get(&item.signature) == Some(&(scheme, *digest)))
+        };
+        let items = items.into_iter().zip(&digests).enumerate();
+        let unknown: Vec<(usize, Signed)> = items
+            .filter(|(_, (item, digest))| !is_cached(item, digest))
+            .map(|(at, (item, _))| (at, item))
+            .collect();
+        state.counts.presented += digests.len() as u64;
+        state.counts.verified += unknown.len() as u64;
+        unknown
+    }
+
+    /// Caches signatures that the caller has verified.
+    pub(crate) fn learn(&self, scheme: Scheme, items: &[Signed]) {
+        let (digests, mut state) = (digests(items), self.lock());
+        for (item, digest) in items.iter().zip(digests) {
+            if !state.signers.contains(&item.key) {
+                if state.signers.len() >= MAX_SIGNERS {
+                    state.signers.clear();
+                }
+                state.signers.insert(item.key, Default::default());
+            }
+            let Some([newer, older]) = state.signers.get_mut(&item.key) else { continue };
+            if newer.len() >= GENERATION {
+                std::mem::swap(newer, older);
+                newer.clear();
+            }
+            newer.insert(item.signature, (scheme, digest));
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Hashes each item's message. The signers of a certificate mostly share one, which is hashed once.
+fn digests(items: &[Signed]) -> Vec<Hash> {
+    let runs = items.chunk_by(|one, next| one.message == next.message);
+    runs.flat_map(|run| run.first().map(|first| vec![sha256(&[&first.message]); run.len()]))
+        .flatten()
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;
