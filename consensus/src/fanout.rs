@@ -11,6 +11,18 @@ use witan_types::{Committee, SignerSet, ValidatorIndex};
 /// The longest retransmission delay is one base timeout for each this many members, up to [`MAX_STRETCH`].
 const MEMBERS_PER_STRETCH: usize = 8;
 const MAX_STRETCH: usize = 8;
+/// The number of members that a fallback asks for a certificate. Usually none has one, and else all do.
+const NEIGHBOURS: usize = 3;
+
+/// The factor by which a group of this size slows its retransmissions at most. It is 1 unless the group is large.
+fn stretch(members: usize) -> u32 {
+    u32::try_from((members / MEMBERS_PER_STRETCH).clamp(1, MAX_STRETCH)).unwrap_or(1)
+}
+
+/// Whether a member repeats a broadcast when its timer with this number fires. The members of a large group take turns.
+pub(crate) fn is_turn_to_repeat(setup: &Setup, timer: u64) -> bool {
+    timer.wrapping_add(setup.me.0.into()).is_multiple_of(stretch(setup.committee.size()).into())
+}
 
 /// One member's choice of recipients.
 #[derive(Clone, Debug)]
@@ -36,12 +48,19 @@ impl Fanout {
 
     /// Whether any other member takes part in collection.
     pub fn collects(&self) -> bool {
-        self.collectors.count() > 0
+        self.collectors != SignerSet::default()
     }
 
     /// Whether a member is connected and takes part in collection.
     pub fn is_collector(&self, member: ValidatorIndex) -> bool {
         self.collectors.contains(member) || (member == self.me && self.collects())
+    }
+
+    /// The collectors that follow this member in the committee. It asks them for a certificate that it may have missed,
+    /// because the others take its first retransmission for a surplus vote.
+    pub fn neighbours(&self) -> Vec<ValidatorIndex> {
+        let (after, before): (Vec<_>, Vec<_>) = self.collectors.iter().partition(|member| *member > self.me);
+        after.into_iter().chain(before).take(NEIGHBOURS).collect()
     }
 
     /// The recipients of a vote that `collector` collects, and `second` too, if there is one.
@@ -91,14 +110,28 @@ impl Backoff {
 
     /// The delay before the next retransmission, in a group of `members` with this base timeout.
     pub fn delay(&self, members: usize, base: Duration) -> Duration {
-        let stretch = u32::try_from((members / MEMBERS_PER_STRETCH).clamp(1, MAX_STRETCH)).unwrap_or(1);
-        (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(stretch))
+        (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(stretch(members)))
     }
 
     /// Like [`Backoff::delay`], but at least `shortest`, and just that without collection.
-    pub(crate) fn stretch(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
+    pub(crate) fn at_least(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
         let delay = self.delay(setup.committee.size(), setup.base_timeout).min(setup.max_timeout / 2);
         if fanout.collects() { delay.max(shortest) } else { shortest }
+    }
+
+    /// Extends a view timeout while retransmissions back off, so that the fallback gets its chance. Otherwise a slow
+    /// group would time out again after each block, which is its most expensive work.
+    pub(crate) fn extend(
+        &self,
+        setup: &Setup,
+        fanout: &Fanout,
+        leader: ValidatorIndex,
+        timeout: Duration,
+    ) -> Duration {
+        match self.doublings > 0 && fanout.is_collector(leader) {
+            true => timeout.max(2 * self.at_least(setup, fanout, Duration::ZERO)),
+            false => timeout,
+        }
     }
 }
 
@@ -129,6 +162,12 @@ mod tests {
         assert_eq!(fanout(1..16).of_certificate(me), [To::All]);
         assert_eq!(fanout(1..14).of_certificate(me), to(1..14));
         assert_eq!([fanout(1..16).of_certificate(new), fanout([]).of_certificate(me)], [[], []]);
+    }
+
+    #[test]
+    fn neighbours_are_the_next_collectors() {
+        let fanout = Fanout { me: ValidatorIndex(12), ..fanout([1, 2, 3, 14]) };
+        assert_eq!(fanout.neighbours(), [14, 1, 2].map(ValidatorIndex));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Time as engines use it: time-outs that back off and differ from member to member, and answers whose rate is limited.
 
 use crate::engine::{Setup, Tick};
-use crate::fanout::Fanout;
+use crate::fanout::{Backoff, Fanout};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{ValidatorIndex, sha256};
@@ -58,7 +58,7 @@ impl Doubts {
         &self,
         setup: &Setup,
         view: u64,
-        (leader, fanout): (ValidatorIndex, &Fanout),
+        (leader, fanout, backoff): (ValidatorIndex, &Fanout, &Backoff),
         failures: u64,
     ) -> Duration {
         let few = usize::try_from(failures).is_ok_and(|few| few <= setup.committee.max_faulty());
@@ -68,7 +68,7 @@ impl Doubts {
             Some(_) => setup.base_timeout / 2,
             None => backed_off(setup, failures),
         };
-        spread(setup, view, timeout, 100)
+        spread(setup, view, backoff.extend(setup, fanout, leader, timeout), 100)
     }
 }
 

@@ -385,8 +385,10 @@ impl<S: Store> Pipeline<S> {
             self.send_heartbeat(step, node, self.heartbeat(step.now));
         }
         // What was lost with the old connection should not wait for a backoff.
-        self.pool.reset_backoff();
-        self.outbox.reset_backoff();
+        if self.cx.directory.validators().iter().any(|validator| validator.node == node) {
+            self.pool.reset_backoff();
+            self.outbox.reset_backoff();
+        }
     }
 
     pub(crate) fn on_peer_collects(&mut self, node: NodeId) {
@@ -409,9 +411,7 @@ impl<S: Store> Pipeline<S> {
             Timer::Heartbeat => self.on_heartbeat_timer(step),
             Timer::Gather => self.batches.flush_if_due(&self.cx, step, &mut self.pool),
             Timer::Due => self.proposer.on_due_timer(),
-            Timer::Seal => {
-                self.collection.on_timer(&self.cx, step, self.sealing.unsealed(), self.sealing.own_shares())
-            }
+            Timer::Seal => self.collection.on_timer(&self.cx, step, &self.sealing),
             // Every step checks whether to propose, and the replica handles the engine's timers.
             Timer::Propose | Timer::Engine(_) | Timer::Revalidate => {}
         }
@@ -482,7 +482,7 @@ impl<S: Store> Pipeline<S> {
     }
 
     pub(crate) fn await_seal(&mut self, step: &mut Step) {
-        self.collection.await_seal(&self.cx, step, self.sealing.unsealed());
+        self.collection.await_seal(&self.cx, step, &self.sealing);
     }
 
     /// Records the term and leader of a crash-fault group.
@@ -590,6 +590,7 @@ impl<S: Store> Pipeline<S> {
 
     /// Assembles and writes every seal that has a quorum of shares, in height order.
     fn seal_ready(&mut self, step: &mut Step) {
+        Collection::announce(&self.cx, step, &mut self.sealing);
         while let Some(sealed) = self.sealing.next_seal(self.cx.members.committee()) {
             self.write_seal(step, sealed);
         }
@@ -605,7 +606,6 @@ impl<S: Store> Pipeline<S> {
             if self.cx.members.own_index() == Some(sealed.header.proposer) {
                 step.effects.gossip.push(Message::SealedHeader(sealed.clone()));
             }
-            self.collection.on_sealed(&self.cx, step, &sealed);
             self.outbox.on_sealed(&self.cx.ledger, step, &sealed.seal);
         }
         self.confirmed_at = Some(step.now.tick);

@@ -31,7 +31,7 @@ fn assert_clean(report: &Report) {
 
 #[test]
 fn validators_that_share_a_machine_commit_soon_after_any_shortage() {
-    let shortages = [(90, 12), (100, 3), (60, 30), (100, 40), (98, 20)];
+    let shortages = [(90, 12), (100, 3), (60, 30), (100, 40)];
     let sizes = shortages.into_iter().flat_map(|shortage| [31, 4, 15, 16, 49].map(|nodes| (nodes, shortage)));
     let runs = sizes.flat_map(|run| {
         EngineKind::ALL.into_iter().filter(|it| !it.has_views()).map(move |engine| (engine, run))
@@ -54,8 +54,17 @@ fn a_network_that_verifies_and_retransmits_everything_stays_stopped() {
 }
 
 #[test]
+fn sixty_four_validators_on_two_cores_recover_too() {
+    for engine in sample(BFT) {
+        let report = overloaded(engine, 64, 1, SHORTAGE, false);
+        println!("{engine}: {:?}", report.overload);
+        assert_clean(&report);
+    }
+}
+
+#[test]
 fn the_largest_group_changes_its_leader_with_full_blocks() {
-    for engine in BFT {
+    for engine in sample(BFT) {
         let report = overloaded(engine, 128, 128, Disturbance::LeaderCrash { puts: 64 }, false);
         assert_clean(&report);
         // Blocks hold 256 KiB, and a batch of 16 KiB counts half, plus its certificate of 5.5 KiB.

@@ -2,7 +2,7 @@
 
 use super::HotStuff;
 use super::certificate::Round;
-use crate::engine::{Tick, To};
+use crate::engine::Tick;
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::ValidatorIndex;
 
@@ -58,7 +58,8 @@ impl HotStuff {
             // The cap on time-outs is safe: only certificates advance rounds, so members are never further apart than a
             // message.
             let (leader, failures) = (self.leader(round), self.state.consecutive_timeouts());
-            let patience = self.doubts.patience(&self.setup, round, (leader, &self.fanout), failures);
+            let patience =
+                self.doubts.patience(&self.setup, round, (leader, &self.fanout, &self.backoff), failures);
             let limit = self.slow_leaders.limit(&self.setup, round, leader, failures);
             self.out.timers.push((Timer::Round(round), limit.map_or(patience, |limit| limit.min(patience))));
         }
@@ -79,7 +80,7 @@ impl HotStuff {
         self.running.resend = Some(round);
         let shortest =
             if self.state.has_timed_out() { self.setup.base_timeout } else { self.setup.base_timeout / 2 };
-        let wait = self.backoff.stretch(&self.setup, &self.fanout, shortest);
+        let wait = self.backoff.at_least(&self.setup, &self.fanout, shortest);
         self.out.timers.push((Timer::Resend(round), wait));
     }
 
@@ -89,8 +90,7 @@ impl HotStuff {
                 self.time_out()
             }
             Timer::Resend(round) if self.running.resend == Some(round) && round == self.state.round() => {
-                self.resend(To::All);
-                self.backoff.on_retransmission();
+                self.fall_back();
                 self.set_resend_timer(round);
             }
             Timer::Fetch => self.ask_again(),

@@ -2,6 +2,7 @@
 
 use super::{Paxos, Role};
 use crate::engine::Tick;
+use crate::fanout::is_turn_to_repeat;
 use crate::pacing::{Countdown, backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
@@ -128,13 +129,15 @@ impl Paxos {
 
     pub(super) fn on_timer(&mut self, timer: Timer) {
         match timer {
-            Timer::Election(number) if self.pacemaker.election.fires(number) => self.on_election_timer(),
+            Timer::Election(number) if self.pacemaker.election.fires(number) => {
+                self.on_election_timer(number)
+            }
             Timer::Heartbeat(number) if self.pacemaker.heartbeat.fires(number) => self.on_heartbeat_timer(),
             _ => {}
         }
     }
 
-    fn on_election_timer(&mut self) {
+    fn on_election_timer(&mut self, number: u64) {
         let pacemaker = &mut self.pacemaker;
         let due = pacemaker.heard.map_or(Duration::ZERO, |heard| heard.0.saturating_add(pacemaker.wait));
         if let Some(left) = due.checked_sub(self.now.0).filter(|left| !left.is_zero()) {
@@ -145,7 +148,9 @@ impl Paxos {
         pacemaker.failures =
             pacemaker.failures.saturating_add(matches!(self.role, Role::Preparing(_)).into());
         pacemaker.is_leaderless = false;
-        self.probe();
+        if !matches!(self.role, Role::Probing(..)) || is_turn_to_repeat(&self.log.setup, number) {
+            self.probe();
+        }
     }
 
     /// A leader that no majority answers steps down, so that members who hear it may elect another.

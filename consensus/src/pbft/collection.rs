@@ -31,6 +31,18 @@ impl Pbft {
         }
     }
 
+    /// Broadcasts the open votes, and asks for a certificate that a collector may have withheld.
+    pub(super) fn fall_back(&mut self) {
+        let sent = self.out.send.len();
+        self.resend(To::All);
+        if self.out.send.len() > sent {
+            self.backoff.on_retransmission();
+        }
+        for member in self.fanout.neighbours() {
+            self.greet(To::One(member));
+        }
+    }
+
     /// Broadcasts a certificate that was just formed, if this member is its collector. It need not wait for the disk,
     /// because a member counts its own vote only once that is durable.
     pub(super) fn announce(&mut self, view: View, height: Height, certificate: impl FnOnce() -> Message) {

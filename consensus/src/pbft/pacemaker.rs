@@ -2,7 +2,7 @@
 
 use super::Pbft;
 use super::rules::View;
-use crate::engine::{Tick, To};
+use crate::engine::Tick;
 use crate::pacing::{backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::time::Duration;
@@ -144,8 +144,12 @@ impl Pbft {
             return Duration::ZERO;
         }
         let leader = self.leader(self.decided.height.saturating_add(1));
-        let timeout =
-            self.doubts.patience(&self.setup, self.promises.view, (leader, &self.fanout), self.failures);
+        let timeout = self.doubts.patience(
+            &self.setup,
+            self.promises.view,
+            (leader, &self.fanout, &self.backoff),
+            self.failures,
+        );
         self.left_for_slow_leader().map_or(timeout, |left| left.min(timeout))
     }
 
@@ -153,7 +157,7 @@ impl Pbft {
         self.running.resend = Some(here);
         let base = self.setup.base_timeout;
         let shortest = if self.promises.is_active() { base / 2 } else { base };
-        let wait = self.backoff.stretch(&self.setup, &self.fanout, shortest);
+        let wait = self.backoff.at_least(&self.setup, &self.fanout, shortest);
         self.out.timers.push((Timer::Resend(here.0, here.1), wait));
     }
 
@@ -169,8 +173,7 @@ impl Pbft {
             Timer::Resend(view, height)
                 if self.running.resend == Some((view, height)) && here == (view, height) =>
             {
-                self.resend(To::All);
-                self.backoff.on_retransmission();
+                self.fall_back();
                 self.set_resend_timer(here);
             }
             Timer::Fetch => self.ask_again(),

@@ -2,6 +2,7 @@
 
 use super::rules::Term;
 use super::{Raft, Role};
+use crate::fanout::is_turn_to_repeat;
 use crate::pacing::{backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::time::Duration;
@@ -147,6 +148,10 @@ impl Raft {
         if matches!(self.role, Role::Candidate(_)) {
             self.failures = self.failures.saturating_add(1);
         }
-        self.ask_for_votes();
+        if !matches!(self.role, Role::PreCandidate(_))
+            || is_turn_to_repeat(&self.setup, self.running.elections)
+        {
+            self.ask_for_votes();
+        }
     }
 }

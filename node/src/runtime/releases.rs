@@ -6,7 +6,7 @@ use witan_types::{FIRST_PROTOCOL, NodeId};
 
 /// The time after which a peer is taken for an old release, until it does identify itself.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The interval between lookups before that timeout, and (`LATE_INTERVAL`) after it.
+/// The interval between lookups before that timeout, for each awaited peer, and (`LATE_INTERVAL`) after it.
 const INTERVAL: Duration = Duration::from_millis(10);
 const LATE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -27,7 +27,11 @@ impl Releases {
     }
 
     pub(super) fn interval(&self) -> Duration {
-        if self.awaited.values().any(Option::is_some) { INTERVAL } else { LATE_INTERVAL }
+        // Each lookup lists all peers, and many connect at once when a large network starts.
+        match self.awaited.values().flatten().count() {
+            0 => LATE_INTERVAL,
+            count => INTERVAL.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX)).min(LATE_INTERVAL / 4),
+        }
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {

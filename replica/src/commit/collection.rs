@@ -3,6 +3,7 @@
 //! If the seal is overdue, a member broadcasts its shares. Seals form in order, so one faulty collector holds up all
 //! later blocks, and it is therefore passed over for a while.
 
+use super::Sealing;
 use crate::context::{Context, Step};
 use crate::event::{Class, Recipient, Timer};
 use crate::message::Message;
@@ -11,17 +12,18 @@ use std::time::Duration;
 use witan_consensus::engine::{Tick, To};
 use witan_consensus::fanout::{Backoff, Fanout};
 use witan_ledger::Store;
-use witan_types::{Header, Height, SealShare, SealedHeader, ValidatorIndex};
+use witan_types::{Height, SealShare, ValidatorIndex};
 
 /// The time for which a collector is passed over after its seal was overdue.
-const DOUBT: Duration = Duration::from_secs(30);
-/// The number of members that the first fallback asks for seals. They are few, since usually none has one.
-const FIRST_ASKED: usize = 3;
+const DOUBT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(crate) struct Collection {
     /// The collectors that are passed over, each until this time.
     doubted: BTreeMap<ValidatorIndex, Tick>,
+    /// When the share of each unsealed block was last sent. Each seal is timed from then, so that the delays of slow
+    /// collectors do not add up.
+    sent: BTreeMap<Height, Tick>,
     /// The height whose seal the running timer waits for.
     awaited: Option<Height>,
     /// The height whose seal was last overdue.
@@ -31,11 +33,8 @@ pub(crate) struct Collection {
 
 /// This member's fanout, if shares are collected.
 fn fanout<S>(cx: &Context<S>) -> Option<Fanout> {
-    let (me, committee) = (cx.members.own_index()?, cx.members.committee());
-    if cx.members.collectors().count() == 0 || committee.quorum() == 1 {
-        return None;
-    }
-    let mut fanout = Fanout::new(committee, me);
+    let me = cx.members.own_index().filter(|_| Collection::is_active(cx))?;
+    let mut fanout = Fanout::new(cx.members.committee(), me);
     fanout.set_collectors(cx.members.collectors());
     Some(fanout)
 }
@@ -53,17 +52,19 @@ fn send<S>(cx: &Context<S>, step: &mut Step, recipients: Vec<To>, message: &Mess
 impl Collection {
     /// Whether shares are collected, so that [`Timer::Seal`] and not the heartbeat retransmits them.
     pub(crate) fn is_active<S>(cx: &Context<S>) -> bool {
-        fanout(cx).is_some()
+        let members = &cx.members;
+        members.collectors().count() > 0 && members.own_index().is_some() && members.committee().quorum() > 1
     }
 
     /// Sends this member's share of a block for the first time.
     pub(crate) fn send_share<S>(
-        &self,
+        &mut self,
         cx: &Context<S>,
         step: &mut Step,
         proposer: ValidatorIndex,
         share: SealShare,
     ) {
+        self.sent.insert(share.outcome.height, step.now.tick);
         let is_doubted = self.doubted.get(&proposer).is_some_and(|until| step.now.tick < *until);
         // The collector of an epoch's last block stops answering for that epoch as soon as it has the seal.
         let fanout = fanout(cx).filter(|_| !is_doubted && share.outcome.next_epoch.is_none());
@@ -71,60 +72,47 @@ impl Collection {
         send(cx, step, recipients, &Message::Shares { again: false, shares: vec![share] });
     }
 
-    /// Broadcasts a seal if this member is its collector.
-    pub(crate) fn on_sealed<S>(&mut self, cx: &Context<S>, step: &mut Step, sealed: &SealedHeader) {
-        let Some(fanout) = fanout(cx) else { return };
-        self.backoff.on_progress();
-        let recipients = fanout.of_certificate(sealed.header.proposer);
-        if !recipients.is_empty() {
-            send(cx, step, recipients, &Message::Seals(vec![sealed.seal.clone()]));
+    /// Broadcasts the seals that this member has collected, without waiting for those of earlier blocks.
+    pub(crate) fn announce<S>(cx: &Context<S>, step: &mut Step, sealing: &mut Sealing) {
+        let Some(me) = cx.members.own_index().filter(|_| Collection::is_active(cx)) else { return };
+        let seals = sealing.assemble_proposed_by(me, cx.members.committee());
+        if !seals.is_empty() {
+            let recipients = fanout(cx).map(|fanout| fanout.of_certificate(me)).unwrap_or_default();
+            send(cx, step, recipients, &Message::Seals(seals));
         }
     }
 
     /// Sets the timer for the lowest executed block without a seal, unless it is running.
-    pub(crate) fn await_seal<S: Store>(
-        &mut self,
-        cx: &Context<S>,
-        step: &mut Step,
-        unsealed: Option<&Header>,
-    ) {
-        let height = unsealed.map(|header| header.height).filter(|_| Collection::is_active(cx));
-        if std::mem::replace(&mut self.awaited, height) != height && height.is_some() {
-            let base = Duration::from_millis(cx.ledger.parameters().base_timeout_ms);
-            step.effects.timers.push((Timer::Seal, self.backoff.delay(cx.members.committee().size(), base)));
+    pub(crate) fn await_seal<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, sealing: &Sealing) {
+        if self.sent.first_key_value().is_some_and(|(height, _)| *height <= sealing.sealed()) {
+            self.sent = self.sent.split_off(&sealing.sealed().saturating_add(1));
+            self.backoff.on_progress();
         }
+        let height = sealing.unsealed().map(|header| header.height).filter(|_| Collection::is_active(cx));
+        if let Some(height) = height.filter(|_| self.awaited != height) {
+            let base = Duration::from_millis(cx.ledger.parameters().base_timeout_ms);
+            let waited =
+                self.sent.get(&height).map_or(Duration::ZERO, |sent| step.now.tick.0.saturating_sub(sent.0));
+            let delay = self.backoff.delay(cx.members.committee().size(), base);
+            step.effects.timers.push((Timer::Seal, delay.saturating_sub(waited)));
+        }
+        self.awaited = height;
     }
 
-    /// Broadcasts this member's `shares` if the block that the timer waited for is still `unsealed`.
-    pub(crate) fn on_timer<S>(
-        &mut self,
-        cx: &Context<S>,
-        step: &mut Step,
-        unsealed: Option<&Header>,
-        shares: Vec<SealShare>,
-    ) {
-        let awaited = self.awaited.take();
-        let Some(header) = unsealed.filter(|header| Some(header.height) == awaited && !shares.is_empty())
-        else {
-            return;
-        };
-        let Some(me) = cx.members.own_index() else { return };
+    /// Broadcasts this member's shares if the block that the timer waited for is still unsealed.
+    pub(crate) fn on_timer<S>(&mut self, cx: &Context<S>, step: &mut Step, sealing: &Sealing) {
+        let (awaited, shares) = (self.awaited.take(), sealing.own_shares());
+        let Some(header) = sealing.unsealed().filter(|header| Some(header.height) == awaited) else { return };
+        self.sent.values_mut().for_each(|sent| *sent = step.now.tick);
+        let Some(fanout) = fanout(cx).filter(|_| !shares.is_empty()) else { return };
         self.doubted.insert(header.proposer, Tick(step.now.tick.0.saturating_add(DOUBT)));
         self.backoff.on_retransmission();
-        if std::mem::replace(&mut self.overdue, header.height) == header.height {
-            return step.send(Recipient::Validators, Class::Sync, &Message::Shares { again: true, shares });
+        // Every member that is asked for the seal answers, so the first fallback asks only a few.
+        let again = std::mem::replace(&mut self.overdue, header.height) == header.height;
+        if !again {
+            let neighbours = fanout.neighbours().into_iter().map(To::One).collect();
+            send(cx, step, neighbours, &Message::Shares { again: true, shares: shares.clone() });
         }
-        let (asking, silent) = (
-            Message::Shares { again: true, shares: shares.clone() },
-            Message::Shares { again: false, shares },
-        );
-        let others = cx.members.nodes().iter().cycle().skip(me.at() + 1).take(cx.members.nodes().len() - 1);
-        for (place, node) in others.enumerate() {
-            step.send(
-                Recipient::Node(*node),
-                Class::Sync,
-                if place < FIRST_ASKED { &asking } else { &silent },
-            );
-        }
+        step.send(Recipient::Validators, Class::Consensus, &Message::Shares { again, shares });
     }
 }

@@ -103,6 +103,28 @@ impl Sealing {
         }
     }
 
+    /// Assembles the seals of this proposer's blocks that have newly reached a quorum, in any order. They are kept like a
+    /// peer's.
+    pub(crate) fn assemble_proposed_by(
+        &mut self,
+        proposer: ValidatorIndex,
+        committee: &Committee,
+    ) -> Vec<Seal> {
+        let assemble = |(height, (header, ours)): (&Height, &(Header, Outcome))| {
+            let is_open = header.proposer == proposer
+                && !self.received.contains_key(height)
+                && !self.is_dropped(*height);
+            let shares =
+                self.shares.get(height).filter(|shares| is_open && shares.len() >= committee.quorum())?;
+            let signatures = agreeing(shares, ours);
+            (signatures.signatures.len() >= committee.quorum())
+                .then(|| Seal { outcome: ours.clone(), signatures })
+        };
+        let seals: Vec<Seal> = self.executed.iter().filter_map(assemble).take(MAX_SHARES).collect();
+        seals.iter().cloned().for_each(|seal| self.add_seal(seal));
+        seals
+    }
+
     fn is_in_window(&self, height: Height) -> bool {
         let newest = self.executed.last_key_value().map_or(self.sealed, |(height, _)| *height);
         height > self.sealed && height <= newest.saturating_add(SHARE_WINDOW)
@@ -131,8 +153,7 @@ impl Sealing {
             return self.accept(seal);
         }
         let shares = self.shares.get(&height)?;
-        let agreeing = shares.values().filter(|share| share.outcome == *ours);
-        let signatures = QuorumSignatures::collect(agreeing.map(|share| (share.validator, share.signature)));
+        let signatures = agreeing(shares, ours);
         let differing = shares.len().saturating_sub(signatures.signatures.len());
         assert!(
             differing <= committee.max_doubted(),
@@ -216,6 +237,11 @@ impl Sealing {
         self.received = self.received.split_off(&above);
         self.executed = self.executed.split_off(&above);
     }
+}
+
+fn agreeing(shares: &BTreeMap<ValidatorIndex, SealShare>, ours: &Outcome) -> QuorumSignatures {
+    let agreeing = shares.values().filter(|share| share.outcome == *ours);
+    QuorumSignatures::collect(agreeing.map(|share| (share.validator, share.signature)))
 }
 
 fn evidence(committee: &Committee, first: &SealShare, second: &SealShare) -> Option<Evidence> {

@@ -9,6 +9,14 @@ use std::sync::Arc;
 use witan_ledger::Store;
 use witan_types::{Height, NodeId, SealedBlock, ValidatorIndex};
 
+/// In a large group, a silent member is asked only in every this many periods.
+const ASKED_EVERY: u128 = 8;
+
+/// The number of a large group's heartbeat period. The timer may fire slightly before an interval ends.
+fn period(now: Now) -> u128 {
+    (now.tick.0 + HEARTBEAT / 2).as_millis() / (HEARTBEAT * LARGE_GROUP_BEATS).as_millis()
+}
+
 impl<S: Store> Pipeline<S> {
     pub(super) fn heartbeat(&self, now: Now) -> Heartbeat {
         let kept = self.abandoned().unwrap_or(Height::MAX);
@@ -26,9 +34,7 @@ impl<S: Store> Pipeline<S> {
     /// intervals, which all groups of a node share, or when this member's ability to vote has changed.
     pub(super) fn send_heartbeats(&mut self, step: &mut Step) {
         let heartbeat = self.heartbeat(step.now);
-        let period =
-            (step.now.tick.0 + HEARTBEAT / 2).as_millis() / (HEARTBEAT * LARGE_GROUP_BEATS).as_millis();
-        let beat = Some((period, heartbeat.votes, heartbeat.reaches_quorum));
+        let beat = Some((period(step.now), heartbeat.votes, heartbeat.reaches_quorum));
         let is_quiet =
             std::mem::replace(&mut self.last_beat, beat) == beat && self.cx.members.own_index().is_some();
         let members = &self.cx.members;
@@ -48,8 +54,14 @@ impl<S: Store> Pipeline<S> {
     /// member is asked too, because it sends none to a validator that a later epoch has removed.
     pub(super) fn send_heartbeat(&self, step: &mut Step, node: NodeId, heartbeat: Heartbeat) {
         let (message, members) = (Message::Heartbeat(heartbeat), &self.cx.members);
+        // Under overload all members seem silent, and asking them all would double the traffic.
+        let turn =
+            |index: ValidatorIndex| (period(step.now) + u128::from(index.0)).is_multiple_of(ASKED_EVERY);
+        let may_ask = || !members.committee().is_large() || members.index_of(&node).is_some_and(turn);
         match (members.own_index().is_some(), members.contains(&node)) {
-            (true, true) if !self.cx.peers.is_reachable(step.now, &node) && self.is_cut_off(step.now) => {
+            (true, true)
+                if !self.cx.peers.is_reachable(step.now, &node) && may_ask() && self.is_cut_off(step.now) =>
+            {
                 step.effects.requests.push((node, message));
             }
             (true, true) => step.send(Recipient::Node(node), Class::Sync, &message),

@@ -159,3 +159,44 @@ fn signatures_from_another_group_are_ignored() {
     cluster.run(Duration::from_secs(1));
     cluster.assert_sealed_alike(next);
 }
+
+/// A large group in which all members collect. It has sealed block 1.
+fn collecting() -> Cluster {
+    let mut cluster = Cluster::running(16, 0);
+    for (place, peer) in
+        (0..16).flat_map(|place| (0..16).map(move |peer| (place, peer))).filter(|(a, b)| a != b)
+    {
+        cluster.step(place, Event::PeerCollects(node(peer)));
+    }
+    assert_eq!(cluster.status(0).sealed, 1);
+    cluster
+}
+
+#[test]
+fn members_broadcast_their_shares_if_the_collector_withholds_the_seal() {
+    let mut cluster = collecting();
+    cluster.loses = |_, _, message| matches!(message, Message::Seals(_));
+    let sealers = |cluster: &Cluster| (0..16).filter(|place| cluster.status(*place).sealed == 2).count();
+    cluster.submit(0, &cluster.put(1));
+    cluster.run(Duration::from_millis(400));
+    assert_eq!(sealers(&cluster), 1, "only the collector got the shares");
+    cluster.run(Duration::from_millis(200));
+    assert_eq!(sealers(&cluster), 16);
+}
+
+#[test]
+fn a_collector_does_not_wait_for_the_seal_of_an_earlier_block() {
+    let mut cluster = collecting();
+    cluster.loses =
+        |_, _, message| matches!(message, Message::Shares { shares, .. } if shares[0].outcome.height == 2);
+    for salt in 1..=2 {
+        cluster.submit(0, &cluster.put(salt));
+        cluster.run(Duration::from_millis(100));
+    }
+    let mut sent = cluster.nodes.iter().flat_map(|node| &node.sent);
+    assert!(sent.any(|message| matches!(message, Message::Seals(seals) if seals[0].outcome.height == 3)));
+    assert!((0..16).all(|place| cluster.status(place).sealed == 1));
+    cluster.loses = |_, _, _| false;
+    cluster.run(Duration::from_millis(500));
+    cluster.assert_sealed_alike(3);
+}

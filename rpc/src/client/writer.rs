@@ -45,7 +45,7 @@ pub enum WriteError {
     ClockSkew(Duration),
 }
 
-/// The delay after an error, once all nodes have been asked this many `rounds`. Retries must not add to an overload.
+/// The delay after the last error of a round over all nodes, which follows this many `rounds`. Retries must not add to an overload.
 fn retry_delay(error: &ClientError, rounds: usize) -> Duration {
     match error.rpc() {
         Some(RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms }) => {
@@ -170,7 +170,13 @@ impl Writer {
             if !(is_transient(&error) || has_other_host) || Instant::now() >= deadline {
                 return Err(error);
             }
-            sleep(retry_delay(&error, (asked - 1) / self.nodes.len())).await;
+            let has_asked_all = asked % self.nodes.len() == 0;
+            sleep(if has_asked_all {
+                retry_delay(&error, asked / self.nodes.len() - 1)
+            } else {
+                RETRY_DELAY
+            })
+            .await;
         }
         Err(ClientError::Rpc(RpcError::parameter("nodes", "at least one node")))
     }
