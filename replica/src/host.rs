@@ -24,10 +24,10 @@ use crate::event::{
 };
 use crate::log_head::{LogHead, Standing};
 use crate::message::Message;
-use crate::peers::{Arrival, COLLECTION_PROTOCOL};
+use crate::peers::COLLECTION_PROTOCOL;
 use crate::replica::Group;
 use crate::stretch::Stretch;
-use crate::verify::{MessageVerifier, VerifiedMessage};
+use crate::verify::{Arrival, MessageVerifier, VerifiedMessage};
 use rerouting::Rerouting;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -11,7 +11,7 @@
 //! [`open_group`] or [`open_group_screened`], passes each [`Event`] to [`Group::step`] with the current time,
 //! and applies the returned [`Effects`]: disk writes, messages, timers and client notifications. Completed
 //! writes and fired timers come back as further events. Peer messages first pass through a
-//! [`MessageVerifier`], which uses no replica state and can run on other threads. The [`host`] module has the
+//! [`MessageVerifier`], which borrows no replica state and can run on other threads. The [`host`] module has the
 //! logic that both hosts share.
 //!
 //! # Order, execute, seal
@@ -78,6 +78,7 @@ mod screening;
 mod signing;
 mod stretch;
 mod sync;
+mod triage;
 pub mod verify;
 
 pub use batches::MIN_BATCH_BYTES;
@@ -94,8 +95,9 @@ pub use message::Message;
 pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
 pub use signing::{Credentials, founding_of};
 pub use stretch::Stretch;
+pub use triage::Triaged;
 pub use verify::{
-    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, Triaged,
-    VerifiedMessage, learn_together, verify_together, wrong_signatures,
+    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,
+    learn_together, verify_together, wrong_signatures,
 };
 pub use witan_ledger::Origin;

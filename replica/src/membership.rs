@@ -1,6 +1,6 @@
 //! The group's members in the current epoch, and this node's role among them.
 
-use crate::verify::Triage;
+use crate::triage::Triage;
 use std::sync::Arc;
 use witan_consensus::engine::Instance;
 use witan_ledger::configuration::Terms;

@@ -3,11 +3,10 @@
 
 mod clock;
 
-pub(crate) use clock::Arrival;
-
 use crate::event::Now;
 use crate::membership::Membership;
 use crate::message::{BLOCKS_BYTES, Heartbeat};
+use crate::verify::Arrival;
 use clock::PeerClock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

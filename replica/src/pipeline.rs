@@ -14,13 +14,13 @@ use crate::context::{Context, Step};
 use crate::event::{Admission, LowSpace, Now, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
 use crate::message::{MAX_BLOCKS, Message};
-use crate::peers::{Arrival, HEARTBEAT};
+use crate::peers::HEARTBEAT;
 use crate::pool::Pool;
 use crate::propose::{BlockValidator, Progress, Proposer, Sources};
 use crate::relay::{Inbox, LoggedBlocks, Outbox};
 use crate::screening::Screening;
 use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks};
-use crate::verify::Content;
+use crate::verify::{Arrival, Content};
 use std::sync::Arc;
 use witan_consensus::engine::{Draft, Tick, Turn, Verdict};
 use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Origin, Store};
@@ -590,7 +590,7 @@ impl<S: Store> Pipeline<S> {
 
     /// Assembles and writes every seal that has a quorum of shares, in height order.
     fn seal_ready(&mut self, step: &mut Step) {
-        Collection::announce(&self.cx, step, &mut self.sealing);
+        self.collection.announce(&self.cx, step, &mut self.sealing);
         while let Some(sealed) = self.sealing.next_seal(self.cx.members.committee()) {
             self.write_seal(step, sealed);
         }

@@ -3,21 +3,18 @@
 
 mod epochs;
 mod together;
-mod triage;
 
 pub use together::{Sent, verify_together};
-pub(crate) use triage::Triage;
-pub use triage::Triaged;
 
 use crate::branch::Branch;
 use crate::deferred::Early;
 use crate::message::{Message, split_epoch};
-use crate::peers::Arrival;
+use crate::triage::{Triage, Triaged};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use witan_consensus::engine::{Engine, Instance, Rejected, Verified};
+use witan_consensus::engine::{Engine, Instance, Rejected, Tick, Verified};
 use witan_ledger::Directory;
 use witan_ledger::configuration::SignedRecovery;
 use witan_types::{
@@ -76,6 +73,17 @@ impl SignatureCache for NoCache {
         (0..transactions.len()).collect()
     }
     fn learn(&self, _: &[&IdentifiedTransaction]) {}
+}
+
+/// What the host knows about the time at which a message was written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Arrival {
+    /// The host reports nothing, and the message is taken for fresh.
+    Fresh,
+    /// It may have waited for any time.
+    Unrequested,
+    /// It answers a request that was sent at this time.
+    Answer(Tick),
 }
 
 /// A message verified for one group, and valid only for that group. Only [`MessageVerifier`] constructs one.

@@ -33,6 +33,7 @@ const REPLICA_LAYERS: &[&str] = &[
     "retry",
     "branch",
     "message",
+    "triage",
     "membership",
     "deferred",
     "verify",

@@ -987,7 +987,7 @@ export type HistoryPage = {
 
 /** The facts about a node's replica that a change of membership or a recovery needs. */
 export type HostedGroup = {
-  /** Whether it has sealed blocks that a recovery discarded. */
+  /** Whether it has, or may have, sealed blocks that a recovery discarded. */
   abandoned: boolean;
   /** The channels to and from other groups that have carried messages. */
   channels: ChannelView[];

@@ -7,7 +7,7 @@ use super::Sealing;
 use crate::context::{Context, Step};
 use crate::event::{Class, Recipient, Timer};
 use crate::message::Message;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::{Tick, To};
 use witan_consensus::fanout::{Backoff, Fanout};
@@ -24,6 +24,8 @@ pub(crate) struct Collection {
     /// When the share of each unsealed block was last sent. Each seal is timed from then, so that the delays of slow
     /// collectors do not add up.
     sent: BTreeMap<Height, Tick>,
+    /// The unsealed heights whose share has gone only to a collector.
+    withheld: BTreeSet<Height>,
     /// The height whose seal the running timer waits for.
     awaited: Option<Height>,
     /// The height whose seal was last overdue.
@@ -69,13 +71,17 @@ impl Collection {
         // The collector of an epoch's last block stops answering for that epoch as soon as it has the seal.
         let fanout = fanout(cx).filter(|_| !is_doubted && share.outcome.next_epoch.is_none());
         let recipients = fanout.map_or_else(|| vec![To::All], |fanout| fanout.of_vote(proposer, None));
+        self.withheld.extend((recipients != [To::All]).then_some(share.outcome.height));
         send(cx, step, recipients, &Message::Shares { again: false, shares: vec![share] });
     }
 
-    /// Broadcasts the seals that this member has collected, without waiting for those of earlier blocks.
-    pub(crate) fn announce<S>(cx: &Context<S>, step: &mut Step, sealing: &mut Sealing) {
+    /// Broadcasts the seals that this member has collected, without waiting for those of earlier blocks. So it does if
+    /// the others' fallback has completed a seal here first, because they may lack this member's share.
+    pub(crate) fn announce<S>(&self, cx: &Context<S>, step: &mut Step, sealing: &mut Sealing) {
         let Some(me) = cx.members.own_index().filter(|_| Collection::is_active(cx)) else { return };
-        let seals = sealing.assemble_proposed_by(me, cx.members.committee());
+        let seals = sealing.assemble(cx.members.committee(), |header| {
+            header.proposer == me || self.withheld.contains(&header.height)
+        });
         if !seals.is_empty() {
             let recipients = fanout(cx).map(|fanout| fanout.of_certificate(me)).unwrap_or_default();
             send(cx, step, recipients, &Message::Seals(seals));
@@ -86,6 +92,7 @@ impl Collection {
     pub(crate) fn await_seal<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, sealing: &Sealing) {
         if self.sent.first_key_value().is_some_and(|(height, _)| *height <= sealing.sealed()) {
             self.sent = self.sent.split_off(&sealing.sealed().saturating_add(1));
+            self.withheld.retain(|height| *height > sealing.sealed());
             self.backoff.on_progress();
         }
         let height = sealing.unsealed().map(|header| header.height).filter(|_| Collection::is_active(cx));
@@ -107,6 +114,7 @@ impl Collection {
         let Some(fanout) = fanout(cx).filter(|_| !shares.is_empty()) else { return };
         self.doubted.insert(header.proposer, Tick(step.now.tick.0.saturating_add(DOUBT)));
         self.backoff.on_retransmission();
+        self.withheld.clear();
         // Every member that is asked for the seal answers, so the first fallback asks only a few.
         let again = std::mem::replace(&mut self.overdue, header.height) == header.height;
         if !again {

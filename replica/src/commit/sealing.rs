@@ -103,17 +103,16 @@ impl Sealing {
         }
     }
 
-    /// Assembles the seals of this proposer's blocks that have newly reached a quorum, in any order. They are kept like a
+    /// Assembles the seals of the wanted blocks that have newly reached a quorum, in any order. They are kept like a
     /// peer's.
-    pub(crate) fn assemble_proposed_by(
+    pub(crate) fn assemble(
         &mut self,
-        proposer: ValidatorIndex,
         committee: &Committee,
+        is_wanted: impl Fn(&Header) -> bool,
     ) -> Vec<Seal> {
         let assemble = |(height, (header, ours)): (&Height, &(Header, Outcome))| {
-            let is_open = header.proposer == proposer
-                && !self.received.contains_key(height)
-                && !self.is_dropped(*height);
+            let is_open =
+                is_wanted(header) && !self.received.contains_key(height) && !self.is_dropped(*height);
             let shares =
                 self.shares.get(height).filter(|shares| is_open && shares.len() >= committee.quorum())?;
             let signatures = agreeing(shares, ours);

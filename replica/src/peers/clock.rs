@@ -5,6 +5,7 @@
 //! by more than [`TOLERANCE_MS`] only as far as an answer proves.
 
 use crate::event::Now;
+use crate::verify::Arrival;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 
@@ -12,17 +13,6 @@ use witan_consensus::engine::Tick;
 const TOLERANCE_MS: i128 = 500;
 /// The minimum interval between two probes of a peer.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// What the host knows about the time at which a message was written.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Arrival {
-    /// The host reports nothing, and the message is taken for fresh.
-    Fresh,
-    /// It may have waited for any time.
-    Unrequested,
-    /// It answers a request that was sent at this time.
-    Answer(Tick),
-}
 
 /// Bounds on a peer's clock. They are relative to this node's monotonic clock, and so outlast a step of its wall clock.
 #[derive(Clone, Copy, Debug)]

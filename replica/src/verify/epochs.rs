@@ -1,11 +1,10 @@
 //! Messages across an epoch boundary. Honest members change epochs at different moments, so a message of another epoch
 //! is deferred or ignored, and never counts as a forgery.
 
-use super::{Clients, Content, EngineVerify, MessageVerifier, NoCache, Rejection, VerifiedMessage};
+use super::{Arrival, Clients, Content, EngineVerify, MessageVerifier, NoCache, Rejection, VerifiedMessage};
 use crate::deferred::Early;
 use crate::membership::Membership;
 use crate::message::Message;
-use crate::peers::Arrival;
 use std::sync::Arc;
 use witan_ledger::Directory;
 use witan_ledger::configuration::{SignedRecovery, Terms};

@@ -175,11 +175,11 @@ fn collecting() -> Cluster {
 #[test]
 fn members_broadcast_their_shares_if_the_collector_withholds_the_seal() {
     let mut cluster = collecting();
-    cluster.loses = |_, _, message| matches!(message, Message::Seals(_));
+    cluster.loses = |from, _, message| from == 2 && matches!(message, Message::Seals(_));
     let sealers = |cluster: &Cluster| (0..16).filter(|place| cluster.status(*place).sealed == 2).count();
     cluster.submit(0, &cluster.put(1));
     cluster.run(Duration::from_millis(400));
-    assert_eq!(sealers(&cluster), 1, "only the collector got the shares");
+    assert_eq!(sealers(&cluster), 1, "only the collector, node 2, got the shares");
     cluster.run(Duration::from_millis(200));
     assert_eq!(sealers(&cluster), 16);
 }

@@ -12,6 +12,7 @@ const MAX_FINISHED: usize = 20;
 /// A target that acknowledges nothing for this long counts as an obstacle. Milliseconds.
 const SILENT_AFTER_MS: u64 = 5_000;
 const RESTORE: &str = "Restart its members, or run `witan chain recover`";
+const DIAGNOSE: &str = "It has a quorum but may be overloaded: run `witan explain` on its members";
 
 impl NodeBackend {
     pub(crate) fn read_moves(&self) -> MoveList {
@@ -117,8 +118,10 @@ impl NodeBackend {
                 )
             }
             _ if self.misses_quorum(*target) || is_silent => {
+                // A recovery would not help a shard that is only slow.
+                let fix = if self.misses_quorum(*target) { RESTORE } else { DIAGNOSE };
                 format!(
-                    "The target, shard {target}, does not answer; shard {source} serves the slots. {RESTORE}; {cancel}."
+                    "The target, shard {target}, does not answer; shard {source} serves the slots. {fix}; {cancel}."
                 )
             }
             _ if sender?.failed_drains >= 2 => format!(

@@ -34,7 +34,7 @@ pub struct Triaged {
 }
 
 impl Triaged {
-    pub(super) const NEEDED: Triaged = Triaged { released: Vec::new(), is_needed: true };
+    pub(crate) const NEEDED: Triaged = Triaged { released: Vec::new(), is_needed: true };
     const SURPLUS: Triaged = Triaged { released: Vec::new(), is_needed: false };
 }
 
@@ -89,7 +89,7 @@ impl Triage {
     }
 
     /// Sorts a member's message of this epoch. `tagged` is the message as it was sent, and `bytes` lacks the epoch.
-    pub(super) fn sort(&self, from: ValidatorIndex, tagged: &[u8], bytes: &[u8]) -> Triaged {
+    pub(crate) fn sort(&self, from: ValidatorIndex, tagged: &[u8], bytes: &[u8]) -> Triaged {
         if let Some(statement) = Message::engine_bytes(bytes).and_then(|bytes| self.statement?(bytes)) {
             return self.lock().sort(from, statement, tagged);
         }
