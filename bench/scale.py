@@ -108,9 +108,9 @@ def shards_row(args: argparse.Namespace, engine: str, shards: int) -> str:
     with network(args.witan, "-n", str(count), "-e", engine, "-s", str(shards), "--group-nodes", members) as net:
         used, tps = net.cpu_seconds(), TPS_PER_SHARD * shards
         load = f"testnet load --json --cross-shard 0% --tps {tps} --for {args.seconds}s"
-        report = json.loads(net.run(*load.split()))
-        per_transaction = (net.cpu_seconds() - used) / report["committed"] / MEMBERS_PER_SHARD
-    return f"{count:>6} {report['committed']:>10} {per_transaction * 1e3:>18.2f}"
+        applied = json.loads(net.run(*load.split()))["outcomes"]["applied"]
+        per_transaction = (net.cpu_seconds() - used) / applied / MEMBERS_PER_SHARD
+    return f"{count:>6} {applied:>10} {per_transaction * 1e3:>18.2f}"
 
 
 def main() -> None:

@@ -16,6 +16,8 @@ use witan_types::{EngineKind, GroupId};
 
 /// How long the first block of the slowest node may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// A large network gets this long for each node instead, because its nodes share the machine.
+const READY_PER_NODE: Duration = Duration::from_secs(4);
 
 const EXAMPLE: &str = "\
 Example:
@@ -318,7 +320,8 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
 
 async fn start(network: &mut Network) -> Result<(), CliError> {
     network.start_all()?;
-    Ok(network.wait_ready(READY_TIMEOUT).await?)
+    let nodes = u32::try_from(network.description().nodes.len()).unwrap_or(u32::MAX);
+    Ok(network.wait_ready(READY_TIMEOUT.max(READY_PER_NODE.saturating_mul(nodes))).await?)
 }
 
 /// Ends with the first signal that asks this command to stop. The nodes don't get it: they have groups of their own.
