@@ -117,7 +117,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("witan", metavar="WITAN", help="the binary under test")
     parser.add_argument("--engines", nargs="+", choices=["hotstuff", "pbft"], default=["hotstuff", "pbft"])
-    parser.add_argument("--validators", nargs="*", type=int, default=[4, 16, 31, 49, 64], metavar="COUNT")
+    parser.add_argument("--validators", nargs="*", type=int, default=[4, 16, 31, 64], metavar="COUNT")
     parser.add_argument("--shards", nargs="*", type=int, default=[1, 2, 4], metavar="COUNT")
     parser.add_argument("--for", dest="seconds", type=int, default=10, help="seconds of each measurement (10)")
     parser.add_argument("--puts", type=int, default=15, help="sequential puts for the latency (15)")
