@@ -11,7 +11,7 @@ use witan_types::{Committee, SignerSet, ValidatorIndex};
 /// The longest retransmission delay is one base timeout for each this many members, up to [`MAX_STRETCH`].
 const MEMBERS_PER_STRETCH: usize = 8;
 const MAX_STRETCH: usize = 8;
-/// The number of members that a fallback asks for a certificate. Usually none has one, and else all do.
+/// The number of members that a fallback asks for a certificate. A few suffice, since usually all have it or none does.
 const NEIGHBOURS: usize = 3;
 
 /// The factor by which a group of this size slows its retransmissions at most. It is 1 unless the group is large.

@@ -1,5 +1,5 @@
-//! What a signed message claims, in terms that all BFT engines share. With it, a host can tell before verification that a
-//! message is no longer needed, and that it cannot be evidence against its sender.
+//! An engine-independent summary of a signed message. A host uses it to skip, before verification, messages that are
+//! neither needed nor possible evidence of equivocation.
 
 use witan_types::BlockId;
 
@@ -43,7 +43,7 @@ impl Statement {
     }
 }
 
-/// How far an engine is.
+/// An engine's progress.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Settled {
     /// Its round or view. Reports about earlier ones are stale.

@@ -23,7 +23,7 @@ const MAX_CERTIFIED: usize = 128;
 
 type ReadStatement = fn(&[u8]) -> Option<Statement>;
 
-/// What to verify in place of a received message.
+/// The result of triage for one received message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Triaged {

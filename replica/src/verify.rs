@@ -75,7 +75,7 @@ impl SignatureCache for NoCache {
     fn learn(&self, _: &[&IdentifiedTransaction]) {}
 }
 
-/// What the host knows about the time at which a message was written.
+/// The host's bound on a message's age.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Arrival {
     /// The host reports nothing, and the message is taken for fresh.

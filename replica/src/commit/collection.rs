@@ -75,8 +75,8 @@ impl Collection {
         send(cx, step, recipients, &Message::Shares { again: false, shares: vec![share] });
     }
 
-    /// Broadcasts the seals that this member has collected, without waiting for those of earlier blocks. So it does if
-    /// the others' fallback has completed a seal here first, because they may lack this member's share.
+    /// Broadcasts the seals that this member has collected, without waiting for those of earlier blocks. It also broadcasts
+    /// a seal that it completes from the fallback of other members, because they may lack its share.
     pub(crate) fn announce<S>(&self, cx: &Context<S>, step: &mut Step, sealing: &mut Sealing) {
         let Some(me) = cx.members.own_index().filter(|_| Collection::is_active(cx)) else { return };
         let seals = sealing.assemble(cx.members.committee(), |header| {

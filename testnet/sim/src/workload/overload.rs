@@ -27,7 +27,7 @@ pub struct Overload {
     pub hardware: Hardware,
     /// The CPU time to verify a validator's signature, in nanoseconds.
     pub signature_ns: u64,
-    /// What happens to the network.
+    /// The disturbance that the network must recover from.
     pub disturbance: Disturbance,
     /// A mutant with the behaviour of release 0.1.1: every vote is broadcast, every message and signature is verified, and
     /// engines retransmit at a fixed rate.
