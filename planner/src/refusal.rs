@@ -146,8 +146,9 @@ pub enum Refusal {
     },
     /// Nobody could vote in the recovered group.
     #[error(
-        "no validator responds and hosts group {0}: name the members with --rpc, and those whose keys are \
-         all new with --replace. `witan chain set-members` makes validators host a shard"
+        "no responding validator hosts group {0} and holds its key: name the members with --rpc, start them \
+         with the keys that `witan validator list` shows, and name those whose keys are all new with --replace. \
+         `witan chain set-members` makes validators host a shard"
     )]
     NoMembers(GroupId),
     /// A requested member could not vote in the recovered group.

@@ -34,11 +34,12 @@ fn networks_return_from_disasters_under_every_engine() {
     assert!(reports.iter().all(|report| recoveries(report) >= 2));
 }
 
-/// These met a view that the root group lost (170, 829), a seal that formed after its quorum was gone (103, 203), and
-/// an envelope of a lost block in a stalled group's inbox (41).
+/// These met a view that the root group lost (170, 829), a seal that formed after its quorum was gone (103, 203), an
+/// envelope of a lost block in a stalled group's inbox (41), a root group whose loss was not yet noticed (117), and a
+/// shard whose only validator lacked its key (131).
 #[test]
 fn seeds_that_exposed_rare_faults_stay_clean() {
-    hold_every_promise(sample([41, 170, 829, 103, 203].map(varied)));
+    hold_every_promise(sample([41, 170, 829, 103, 203, 117, 131].map(varied)));
 }
 
 #[test]

@@ -8,6 +8,7 @@ use witan_ledger::Store as _;
 use witan_ledger::configuration::{Certificate, SignedRecovery, Terms};
 use witan_planner::{
     RecoveryPlan, Refusal, Report, Request, Step, is_sealing, is_settled, recover_all, recover_group,
+    stalled_groups,
 };
 use witan_replica::Event;
 use witan_types::{Account, Action, Change, ChangeKind, EngineKind, GroupId, NEWEST_PROTOCOL, Recovery};
@@ -18,6 +19,8 @@ const REACTION_US: u64 = 1_200_000;
 const SETTLING_US: u64 = 5_000_000;
 /// The wait for the survivors' last seals from the first survey, as in the CLI; microseconds.
 const SEALING_US: u64 = 3_000_000;
+/// The wait for an approved change to commit, in microseconds.
+const APPROVAL_US: u64 = 15_000_000;
 /// The percentage of recoveries that a random fault disturbs once they are approved.
 const DISTURBED_PERCENT: u64 = 25;
 
@@ -66,7 +69,7 @@ impl World {
             self.operators.planned = None;
         }
         if self.operators.planned.as_ref().is_some_and(|change| change.version > self.changes() + 1) {
-            self.approve_planned();
+            self.await_approval(outage);
             return Ok(false);
         }
         if self.await_recovery(outage) || self.now_us < outage.survey_us {
@@ -87,6 +90,18 @@ impl World {
             Err(refusal) => self.follow_advice(outage, &refusal)?,
         }
         Ok(false)
+    }
+
+    /// Repeats the approvals. Nodes notice a silent loss only after a while, so the root group may turn out to have no
+    /// quorum. The command then times out, and the operators run it again.
+    fn await_approval(&mut self, outage: &mut Outage) {
+        let is_overdue = self.now_us > outage.survey_us + APPROVAL_US;
+        if is_overdue && stalled_groups(&self.survey()).contains(&GroupId::ROOT) {
+            self.note("the root group does not commit the approvals".into());
+            (self.operators.planned, outage.approved) = (None, None);
+        } else {
+            self.approve_planned();
+        }
     }
 
     /// Plans as `chain recover --all` does, or sometimes for that group alone, and then possibly with another engine.
@@ -228,9 +243,14 @@ impl World {
             Refusal::NoMembers(group) if group != GroupId::ROOT => {
                 let validators = self.directory.roster().validators.iter();
                 let is_present = |node| self.index_of(node).is_some_and(|at| self.present().contains(&at));
-                let places =
+                let places: Vec<_> =
                     validators.filter(|it| is_present(&it.validator.node)).map(|it| it.place).collect();
-                self.approve(Action::SetMembers { group, places });
+                if self.directory.roster().members(group).map(|it| it.place).eq(places.iter().copied()) {
+                    self.install_keys();
+                    outage.survey_us = self.now_us + REACTION_US;
+                } else {
+                    self.approve(Action::SetMembers { group, places });
+                }
             }
             Refusal::InconsistentCut { .. } | Refusal::Incomplete(_) | Refusal::NoMembers(_)
                 if !outage.is_consistent =>

@@ -41,6 +41,13 @@ impl World {
         }
     }
 
+    /// Gives every running node the keys that the directory lists for it.
+    pub(super) fn install_keys(&mut self) {
+        for at in self.present() {
+            self.update_keys(at);
+        }
+    }
+
     fn is_in_latest_epoch(&self, at: usize, group: GroupId) -> bool {
         let latest = self.directory.group(group).map(|entry| entry.epoch);
         self.status(at, group).is_some_and(|it| Some(it.epoch.epoch) == latest && it.abandoned.is_none())
