@@ -6,6 +6,7 @@ use crate::commands::remote::failed;
 use crate::error::CliError;
 use std::time::Duration;
 use witan_planner::{RecoveryPlan, Report, Request};
+use witan_types::committee::LARGE_GROUP;
 use witan_types::{Action, GroupId};
 
 /// The longest wait for all nodes to respond, and to agree on each group's voters and quorum.
@@ -14,6 +15,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(5);
 const SEALING_TIME: Duration = Duration::from_secs(3);
 /// The time for which reports can count a lost peer: 4 s without a heartbeat, and then the heartbeat that tells a follower.
 const DETECTION_TIME: Duration = Duration::from_secs(6);
+/// The same in a large group, whose members tolerate 10 s without a heartbeat.
+const LARGE_DETECTION_TIME: Duration = Duration::from_secs(12);
 
 pub(super) struct Survey {
     /// The time from the start of the command to the requests.
@@ -35,6 +38,11 @@ impl Survey {
         let holder = self.nodes().find(|node| node.view.node_id == planned.holder);
         holder.filter(|_| planned.recovery.group == GroupId::ROOT).unwrap_or(&self.best)
     }
+}
+
+/// The detection time of the largest group, given the number of validators that each node lists.
+fn detection_time(mut validators: impl Iterator<Item = usize>) -> Duration {
+    if validators.any(|count| count >= LARGE_GROUP) { LARGE_DETECTION_TIME } else { DETECTION_TIME }
 }
 
 impl Session<'_> {
@@ -65,8 +73,9 @@ impl Session<'_> {
 
     /// Whether a survey's quorums rest on heartbeats since the start of the command. If not, waits until the next one's do.
     pub(super) async fn confirm_quorums(&self, survey: &Survey) -> bool {
-        tokio::time::sleep(DETECTION_TIME.saturating_sub(self.started.elapsed())).await;
-        survey.asked_after >= DETECTION_TIME
+        let time = detection_time(survey.reports.iter().map(|report| report.validators.len()));
+        tokio::time::sleep(time.saturating_sub(self.started.elapsed())).await;
+        survey.asked_after >= time
     }
 
     async fn ask(&self) -> Result<Survey, CliError> {
@@ -82,5 +91,16 @@ impl Session<'_> {
             ..self.request.clone()
         };
         Ok(Survey { asked_after, best, others, reports, request })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_network_gets_longer_to_miss_a_peer() {
+        let seconds = [[4, 4], [15, 15], [15, 16]].map(|counts| detection_time(counts.into_iter()).as_secs());
+        assert_eq!(seconds, [6, 6, 12]);
     }
 }
