@@ -195,6 +195,12 @@ impl Peers {
             .collect()
     }
 
+    /// The reachable members that have sent a heartbeat on their current connection.
+    pub(crate) fn responsive(&self, now: Now, members: &Membership) -> Vec<ValidatorIndex> {
+        let responds = |node: &NodeId| self.is_reachable(now, node) && self.heartbeat(node).is_some();
+        members.iter().filter(|(_, node)| responds(node)).map(|(index, _)| index).collect()
+    }
+
     /// Whether a reachable member reports that it reaches a quorum.
     pub(crate) fn any_reaches_quorum(&self, now: Now, members: &Membership) -> bool {
         let mut reachable =

@@ -77,6 +77,8 @@ pub struct GroupStatus {
     pub next_timeout: Option<Duration>,
     /// Each other validator's clock offset from this node, in milliseconds, according to recent heartbeats.
     pub clocks_ahead_ms: Vec<(ValidatorIndex, i64)>,
+    /// The other validators whose heartbeats arrive, whether or not they vote.
+    pub responsive_validators: Vec<ValidatorIndex>,
     /// The epoch that this replica runs. The validator indices above refer to its members.
     pub epoch: Arc<GroupEntry>,
     /// That epoch's protocol version.
@@ -470,6 +472,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             has_work: pipeline.has_work(now),
             next_timeout: self.engine.as_ref().and_then(|engine| engine.get().next_timeout(now.tick)),
             clocks_ahead_ms: cx.peers.clock_offsets_ms(now, &cx.members),
+            responsive_validators: cx.peers.responsive(now, &cx.members),
             epoch: Arc::clone(cx.members.entry()),
             protocol: cx.members.terms().protocol,
             standing: self.standing(),

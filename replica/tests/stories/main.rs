@@ -15,6 +15,7 @@ mod crossing;
 mod disk;
 mod envelopes;
 mod fairness;
+mod heartbeats;
 mod hosts;
 mod intake;
 mod leaders;

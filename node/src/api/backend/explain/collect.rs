@@ -173,14 +173,11 @@ impl NodeBackend {
         let is_seated =
             |place: u16| status.view.is_none_or(|view| view.members.contains(ValidatorIndex(place)));
         let members = status.epoch.members.iter().zip(0_u16..).filter(|(_, place)| is_seated(*place));
-        // Every responsive member reports its clock, so a clock sample shows that it is sending.
-        let is_sending =
-            |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
         let members = members.map(|(entry, place)| Member {
             name: entry.name.clone(),
             reached: reached.contains(&ValidatorIndex(place)) && !refused.contains(&entry.node),
             connected: connected.contains(&entry.node),
-            heard: is_sending(place),
+            heard: status.responsive_validators.contains(&ValidatorIndex(place)),
             is_me: entry.node == self.node
                 || (self.keys.contains(&entry.key) && !connected.contains(&entry.node)),
         });
