@@ -173,6 +173,9 @@ pub async fn run_layout(
             open_loop(plan, batched(prepared, Pace::fixed(usize::MAX)), per_second, kill).await?
         }
     };
+    if measured.failed > 0 {
+        notify(&format!("the last of {} failed submissions: {}", measured.failed, measured.last_failure));
+    }
     let after_us = cheapest_verify_us(&sample).unwrap_or(before_us);
 
     measured.report(plan, (engine, groups.len()), cores, before_us.min(after_us))
