@@ -78,9 +78,14 @@ impl Fanout {
     pub fn of_certificate(&self, collector: ValidatorIndex) -> Vec<To> {
         match collector == self.me && self.collects() {
             true if self.collectors == self.others => vec![To::All],
-            true => self.collectors.iter().map(To::One).collect(),
+            true => self.collectors().collect(),
             false => Vec::new(),
         }
+    }
+
+    /// Every other member that takes part in collection.
+    pub(crate) fn collectors(&self) -> impl Iterator<Item = To> {
+        self.collectors.iter().map(To::One)
     }
 }
 

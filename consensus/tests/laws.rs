@@ -31,6 +31,7 @@ fn pbft_commitments(_: usize, _: To, message: &pbft::Message) -> Vec<(String, St
         pbft::Message::NewView(_)
         | pbft::Message::Final(_)
         | pbft::Message::Prepared(_)
+        | pbft::Message::Rival(_)
         | pbft::Message::Hello(_)
         | pbft::Message::Fetch(_)
         | pbft::Message::Blocks(_)

@@ -20,6 +20,7 @@ mod hotstuff_vectors;
 mod laws;
 mod models;
 mod paxos_stories;
+mod pbft_collection;
 mod pbft_faults;
 mod pbft_liar;
 mod pbft_refusals;

@@ -101,6 +101,7 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
         ("timer-resend", wire(&Timer::Resend(3, 5))),
         ("timer-fetch", wire(&Timer::Fetch)),
         ("prepared", wire(&Message::Prepared(prepared(3)))),
+        ("rival", wire(&Message::Rival(prepare().vote))),
     ]
 }
 

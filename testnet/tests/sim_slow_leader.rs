@@ -1,5 +1,6 @@
 //! Slow leaders, Byzantine and honest: their share of simulated time, and the view changes that they cause.
 
+use crate::common::sample;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,4 +86,25 @@ fn an_honest_pbft_leader_on_a_slow_link_causes_at_most_one_view_change_per_rotat
     println!("{report}");
     // A turn that is cut shortens the rotation to three turns.
     assert!((1..=report.blocks.div_ceil(3 * 32)).contains(&report.views), "{report}");
+}
+
+#[test]
+fn slow_collectors_keep_about_their_share_of_the_time() {
+    let attackers = [1, 2, 3, 4, 5];
+    for (engine, most) in sample([(EngineKind::Pbft, 50), (EngineKind::HotStuff, 33)]) {
+        let report = play(engine, 16, 10, 150, slow_leaders(&attackers));
+        let share = share(&report, &attackers);
+        println!("{engine}, 5 of 16: {share}% of the time, {} blocks, {} views", report.blocks, report.views);
+        assert!(share <= most, "5 of 16 lead {share}% of the time under {engine}");
+        let lost_views =
+            report.views.saturating_sub(if engine == EngineKind::Pbft { 0 } else { report.blocks });
+        assert!(lost_views > 2, "the attack has no effect");
+    }
+}
+
+#[test]
+fn a_member_that_is_cut_from_its_collector_stays_in_the_view() {
+    let cut = Fault::Partition { sides: vec![vec![Who::Node(0)], vec![Who::Node(5)]], one_way: false };
+    let report = play(EngineKind::Pbft, 16, 5, 12, vec![cut]);
+    assert!(report.blocks > 32 && report.views == 0, "{report}");
 }

@@ -37,6 +37,8 @@ pub enum Message {
     Gone(Height),
     /// The prepares that a leader has collected. Releases up to 0.1.1 cannot decode it, and are never sent it.
     Prepared(PreparedCertificate),
+    /// A leader's prepare for another block than the one decided at that height. Only collectors are sent it.
+    Rival(Vote),
 }
 
 /// A prepare or a commit, by the message it stands in.
@@ -165,6 +167,10 @@ impl Message {
             Message::NewView(new_view) => new_view.verify(verifier),
             Message::Final(certificate) => certificate.verify(verifier),
             Message::Prepared(certificate) => certificate.verify(verifier),
+            Message::Rival(vote) => {
+                let leader = leader_of(vote.view, vote.block.height, verifier.committee.size());
+                vote.verify(verifier, leader, Kind::Prepare)
+            }
             Message::Blocks(blocks) => blocks.verify(verifier.instance, verify_block),
             Message::Hello(_) | Message::Fetch(_) | Message::Gone(_) => Ok(()),
         }
@@ -181,6 +187,7 @@ impl Message {
             | Message::NewView(_)
             | Message::Final(_)
             | Message::Prepared(_)
+            | Message::Rival(_)
             | Message::Hello(_)
             | Message::Fetch(_)
             | Message::Gone(_) => Vec::new(),

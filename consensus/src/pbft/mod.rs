@@ -86,6 +86,7 @@
 //! | `view_change.rs`, `window.rs` | leaving and entering views; the voting window and the report that covers it |
 //! | `pacemaker.rs`, `turns.rs` | leader rotation and timers; time limits on a leader's turn |
 //! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
+//! | `rivals.rs` | exposing a leader with two proposals although votes are collected |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
 
@@ -95,6 +96,7 @@ mod faults;
 pub mod message;
 mod pacemaker;
 pub mod reports;
+mod rivals;
 pub mod rules;
 pub mod state;
 mod sync;
@@ -127,6 +129,7 @@ use crate::tree::{Kept, Place, Tree};
 use crate::verify::Accused;
 use faults::{SafetyRules, Verifier};
 use pacemaker::Running;
+use rivals::Proposals;
 use state::Promises;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -189,6 +192,7 @@ pub struct Pbft {
     commits: Votes,
     /// The view's prepared certificates that collectors have sent, within the window.
     prepared: BTreeMap<Height, PreparedCertificate>,
+    proposals: Proposals,
     fanout: Fanout,
     backoff: Backoff,
     /// The last view change of each member.
@@ -363,6 +367,7 @@ impl Pbft {
             prepares: Votes::default(),
             commits: Votes::default(),
             prepared: BTreeMap::new(),
+            proposals: Proposals::default(),
             fanout: Fanout::new(&setup.committee, setup.me),
             backoff: Backoff::default(),
             view_changes: BTreeMap::new(),
@@ -445,6 +450,7 @@ impl Pbft {
             Message::Blocks(blocks) => self.fetching.take(blocks),
             Message::Gone(height) => self.on_gone(height),
             Message::Prepared(certificate) => self.on_prepared(certificate),
+            Message::Rival(vote) => self.check_proposal(&vote),
         }
     }
 
@@ -496,6 +502,7 @@ impl Pbft {
             let proposer = self.tree.get(place.id).map(|kept| kept.block.header.proposer);
             if let Some(proposer) = proposer {
                 self.doubts.succeeded(proposer);
+                self.expose_rival(Point { height: place.height, id: place.id }, proposer);
             }
         }
         for place in self.rules.handed_out(&path, self.decided, self.emitted) {
@@ -531,6 +538,9 @@ impl Pbft {
         let is_ahead = header.height > self.decided.height;
         if header.height <= self.tree.root().height || (!is_ahead && self.tree.place(id).is_none()) {
             return;
+        }
+        if is_ahead {
+            self.expose_rival(Point { height: header.height, id }, header.proposer);
         }
         self.tree.reroot(&header, id);
         self.promises.forget_up_to(header.height);

@@ -39,6 +39,13 @@ impl Votes {
         }
     }
 
+    /// An author's votes at a height, in all views.
+    pub(super) fn at(&self, height: Height, author: ValidatorIndex) -> impl Iterator<Item = &Vote> {
+        self.votes
+            .range((height, 0)..=(height, View::MAX))
+            .filter_map(move |(_, authors)| authors.get(&author))
+    }
+
     /// The signatures for a block in a view, if a quorum gave them.
     pub(super) fn certify(&self, view: View, block: Point, quorum: usize) -> Option<QuorumSignatures> {
         let authors = self.votes.get(&(block.height, view))?;

@@ -214,6 +214,7 @@ impl Pbft {
         let leader = prepare.leader_vote(&self.setup.committee).filter(|(leader, _)| *leader != from);
         if let Some((leader, vote)) = leader {
             self.count(Kind::Prepare, leader, &vote);
+            self.check_proposal(&vote);
         }
         self.on_vote(Kind::Prepare, from, &prepare.vote);
     }
@@ -261,16 +262,22 @@ impl Pbft {
         }
         let votes = if kind == Kind::Prepare { &mut self.prepares } else { &mut self.commits };
         let counted = votes.add(from, vote);
-        if let Counted::Conflicts(first) = &counted {
-            let conflict = match kind {
-                Kind::Prepare => "two blocks prepared at a height in a view",
-                _ => "two blocks committed at a height in a view",
-            };
-            let part = |vote: &Vote| (vote.signing_bytes(&self.setup.instance, kind), vote.signature);
-            let (first, second) = (part(first), part(vote));
-            self.accuse(from, conflict, first, second);
+        match &counted {
+            Counted::Conflicts(first) => self.accuse_votes(kind, from, first, vote),
+            Counted::New if kind == Kind::Prepare => self.remember_proposal(from, vote),
+            Counted::New | Counted::Again => {}
         }
         Some(counted)
+    }
+
+    pub(super) fn accuse_votes(&mut self, kind: Kind, author: ValidatorIndex, first: &Vote, second: &Vote) {
+        let conflict = match kind {
+            Kind::Prepare => "two blocks prepared at a height in a view",
+            _ => "two blocks committed at a height in a view",
+        };
+        let part = |vote: &Vote| (vote.signing_bytes(&self.setup.instance, kind), vote.signature);
+        let (first, second) = (part(first), part(second));
+        self.accuse(author, conflict, first, second);
     }
 
     /// Forgets votes of heights and views long gone.
@@ -279,5 +286,6 @@ impl Pbft {
         let view = self.promises.view.saturating_sub(VIEW_WINDOW);
         self.prepares.keep_from(height, view);
         self.commits.keep_from(height, view);
+        self.proposals.forget(self.decided.height, view);
     }
 }

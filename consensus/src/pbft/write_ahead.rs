@@ -43,6 +43,7 @@ impl WriteAheadRules for Pbft {
             | Message::Hello(_)
             | Message::Fetch(_)
             | Message::Blocks(_)
+            | Message::Rival(_)
             | Message::Gone(_) => true,
         }
     }

@@ -43,6 +43,7 @@ impl Told for Pbft {
             Message::NewView(_) => "newview",
             Message::Final(_) => "final",
             Message::Prepared(_) => "prepared",
+            Message::Rival(_) => "rival",
             Message::Hello(_) => "hello",
             Message::Fetch(_) => "fetch",
             Message::Blocks(_) => "blocks",
@@ -54,7 +55,7 @@ impl Told for Pbft {
         match message {
             Message::PrePrepare(it) => Some(it.prepare.view),
             Message::Prepare(it) => Some(it.vote.view),
-            Message::Commit(it) => Some(it.view),
+            Message::Commit(it) | Message::Rival(it) => Some(it.view),
             Message::ViewChange(it) => Some(it.view),
             Message::NewView(it) => Some(it.view),
             Message::Prepared(it) => Some(it.view),
@@ -70,7 +71,7 @@ impl Told for Pbft {
         match message {
             Message::PrePrepare(it) => Some(it.prepare.block.height),
             Message::Prepare(it) => Some(it.vote.block.height),
-            Message::Commit(it) => Some(it.block.height),
+            Message::Commit(it) | Message::Rival(it) => Some(it.block.height),
             Message::Final(it) => Some(it.header.height),
             Message::Prepared(it) => Some(it.header.height),
             Message::ViewChange(_)
@@ -92,7 +93,7 @@ impl Told for Pbft {
                 let chosen = if it.leader.is_none() { " as chosen" } else { "" };
                 format!("{}{chosen}", vote(&it.vote))
             }
-            Message::Commit(it) => vote(it),
+            Message::Commit(it) | Message::Rival(it) => vote(it),
             Message::ViewChange(it) => {
                 format!("v{} {}", it.view, known(&it.decided, &it.prepared, names))
             }

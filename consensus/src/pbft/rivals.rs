@@ -1,0 +1,67 @@
+//! Evidence against a leader that shows members different blocks, where only the leader sees all prepares.
+//!
+//! A member that decides another block of that leader than the one that it was shown sends the leader's signature to the
+//! others.
+
+use super::certificate::Kind;
+use super::message::{Message, Vote};
+use super::rules::{Point, View};
+use super::tally::Votes;
+use super::{Pbft, leader_of};
+use std::collections::BTreeMap;
+use witan_types::{Height, ValidatorIndex};
+
+/// The number of decided heights whose proposals are remembered. A misled member lags until its fallback.
+const KEPT_HEIGHTS: Height = 256;
+
+/// The leaders' prepares in a large group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Proposals {
+    prepares: Votes,
+    /// The latest view in which each leader was exposed. One exposure per view bounds the traffic that it can cause.
+    exposed: BTreeMap<ValidatorIndex, View>,
+}
+
+impl Proposals {
+    pub(super) fn forget(&mut self, decided: Height, oldest_view: View) {
+        self.prepares.keep_from(decided.saturating_sub(KEPT_HEIGHTS), oldest_view);
+    }
+
+    /// Returns the proposer's prepare for another block at a decided block's height, unless it was exposed in that view.
+    fn take_rival(&mut self, decided: Point, proposer: ValidatorIndex) -> Option<Vote> {
+        let is_new = |view: View| self.exposed.get(&proposer).is_none_or(|exposed| view > *exposed);
+        let mut prepares = self.prepares.at(decided.height, proposer);
+        let rival = prepares.find(|it| it.block != decided && is_new(it.view))?.clone();
+        self.exposed.insert(proposer, rival.view);
+        Some(rival)
+    }
+}
+
+impl Pbft {
+    fn proposer(&self, prepare: &Vote) -> ValidatorIndex {
+        leader_of(prepare.view, prepare.block.height, self.setup.committee.size())
+    }
+
+    /// Keeps a counted prepare if it is the leader's.
+    pub(super) fn remember_proposal(&mut self, author: ValidatorIndex, prepare: &Vote) {
+        if self.setup.committee.is_large() && author == self.proposer(prepare) {
+            self.proposals.prepares.add(author, prepare);
+        }
+    }
+
+    pub(super) fn expose_rival(&mut self, decided: Point, proposer: ValidatorIndex) {
+        if let Some(rival) = self.proposals.take_rival(decided, proposer) {
+            self.out.send.extend(self.fanout.collectors().map(|to| (to, Message::Rival(rival.clone()))));
+        }
+    }
+
+    /// Compares a leader's prepare with the remembered one, which outlives the tally.
+    pub(super) fn check_proposal(&mut self, prepare: &Vote) {
+        let leader = self.proposer(prepare);
+        let conflicts = |known: &&Vote| known.view == prepare.view && known.block != prepare.block;
+        let first = self.proposals.prepares.at(prepare.block.height, leader).find(conflicts).cloned();
+        if let Some(first) = first {
+            self.accuse_votes(Kind::Prepare, leader, &first, prepare);
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! PBFT in a group that collects its votes.
+
+use crate::common::pbft::{Stage, block};
+use crate::common::{BASE_TIMEOUT, base};
+use witan_consensus::engine::Input;
+use witan_consensus::pbft::{Kind, Message, Point, PrePrepare, Timer, Vote, leader_of};
+use witan_types::ValidatorIndex;
+
+const SIZE: usize = 16;
+const MISLED: usize = 15;
+
+/// A group whose leader has made its first proposals, and that leader.
+fn collecting() -> (Stage, usize) {
+    let mut stage = Stage::new(SIZE, None);
+    for place in 0..SIZE {
+        let others = (0..16).map(ValidatorIndex).filter(|it| it.at() != place);
+        stage.give(place, Input::Collectors(others.collect()));
+    }
+    (stage, leader_of(0, base().height + 1, SIZE).at())
+}
+
+fn accusers(stage: &Stage, leader: usize) -> usize {
+    (0..SIZE).filter(|it| stage.accused(*it).iter().any(|evidence| evidence.validator.at() == leader)).count()
+}
+
+/// The leader shows one member two blocks of a fork, and decides `lag` others with the rest.
+fn misled(lag: u64) -> (Stage, usize) {
+    let (mut stage, leader) = collecting();
+    let (setup, mut parent) = (stage.setup(leader).clone(), base());
+    for _ in 0..2 {
+        let rival = block(&setup, leader, &parent, parent.time_ms + 7);
+        parent = rival.header.clone();
+        stage.say(
+            leader,
+            MISLED,
+            Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, rival)),
+        );
+    }
+    let last = base().height + lag;
+    stage.deliver(|letter| {
+        letter.to != MISLED
+            && letter.from != MISLED
+            && !matches!(&letter.message, Message::PrePrepare(it) if it.prepare.block.height > last)
+    });
+    assert_eq!((stage.status(1).decided, accusers(&stage, leader)), (last, 0));
+    (stage, leader)
+}
+
+#[test]
+fn a_leader_with_two_proposals_is_exposed_once_without_a_fallback() {
+    for lag in [1, 20] {
+        let (mut stage, leader) = misled(lag);
+        // The leader sends the misled member only the proof of the latest decision.
+        let is_proof = |message: &Message| matches!(message, Message::Final(_));
+        let proof = stage.pool.iter().rfind(|it| it.to == MISLED && is_proof(&it.message)).unwrap().clone();
+        stage.lose(|_| true);
+        stage.say(leader, MISLED, proof.message);
+        for _ in 0..4 {
+            stage.now += BASE_TIMEOUT;
+            stage.give(MISLED, Input::Timeout(Timer::Fetch));
+            stage.deliver(|letter| letter.is_fetch());
+        }
+        assert_eq!(stage.status(MISLED).decided, base().height + lag);
+
+        let is_rival = |message: &Message| matches!(message, Message::Rival(_));
+        assert_eq!(stage.pool.iter().filter(|it| is_rival(&it.message)).count(), SIZE - 1);
+        stage.deliver(|letter| is_rival(&letter.message));
+        assert_eq!(accusers(&stage, leader), SIZE - 1, "{lag} blocks behind");
+    }
+}
+
+#[test]
+fn a_late_fallback_still_exposes_the_leader() {
+    let (mut stage, leader) = misled(20);
+    stage.lose(|_| true);
+    stage.say_again(MISLED);
+    stage.deliver(|letter| letter.from == MISLED && matches!(letter.message, Message::Prepare(_)));
+    assert_eq!(accusers(&stage, leader), SIZE - 1);
+}
+
+#[test]
+fn an_honest_leader_has_no_rival() {
+    let (mut stage, leader) = collecting();
+    let height = base().height + 1;
+    stage.deliver(|letter| match &letter.message {
+        Message::PrePrepare(it) => it.prepare.block.height == height,
+        message => !matches!(message, Message::Rival(_)),
+    });
+    assert_eq!(stage.status(MISLED).decided, height);
+    assert!(!stage.pool.iter().any(|letter| matches!(letter.message, Message::Rival(_))));
+
+    let prepare = |author: usize, block| {
+        let setup = stage.setup(author);
+        Message::Rival(Vote::sign(&setup.instance, &setup.key, Kind::Prepare, 0, block))
+    };
+    let decided = Point { height, id: stage.decided(1)[0].id() };
+    let (forged, repeated) =
+        (prepare(MISLED, Point { id: base().id(), ..decided }), prepare(leader, decided));
+    assert!(stage.verify(MISLED, 1, forged).is_err());
+    stage.say(MISLED, 1, repeated);
+    assert_eq!(accusers(&stage, leader), 0);
+}
