@@ -7,10 +7,16 @@
 //! A move that starts after a search cannot overturn it, because the target waits until its block time has passed that
 //! of the source at the start.
 
-use crate::execute::keys;
-use crate::moves::{MoveRecord, MoveStage, Role};
-use crate::records::{Record, reading};
-use crate::{Directory, Ledger, Store, Value, slot_of};
+use crate::ledger::Ledger;
+use crate::model::records::Record;
+use crate::model::slots::slot_of;
+use crate::model::transaction::keys;
+use crate::model::value::Value;
+use crate::store::Store;
+use crate::tables::directory::Directory;
+use crate::tables::directory::moves::{MoveRecord, MoveStage};
+use crate::tables::moves::Role;
+use crate::tables::reading::transactions as reading;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -9,7 +9,8 @@ mod tests;
 pub use budget::{Budget, Fit, batch_capacity};
 pub use sizes::EntrySizes;
 
-use crate::execute::{MAX_LOADED_BYTES, MAX_READ_BYTES, MAX_RECEIPT_BYTES, RECEIPT_BYTES};
+use crate::execute::{MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, RECEIPT_BYTES};
+use crate::model::transaction::MAX_READ_BYTES;
 use witan_types::IdentifiedTransaction;
 
 /// The loaded bytes that a block's own transactions can rely on: messages of other groups may use the other half.

@@ -1,5 +1,4 @@
-//! One group's ledger: executes decided blocks in order over what the store holds, and answers reads, blocks that are
-//! not flushed yet included.
+//! One group's ledger. It executes decided blocks in order, and serves reads from the store and the unflushed blocks.
 
 mod budget;
 mod cross_group;
@@ -17,18 +16,16 @@ mod validate;
 pub use proofs::{PROOF_WINDOW, ProofWindow, StateTrees};
 pub use validate::{MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, MAX_NAMED_BATCHES, Validity};
 
-use crate::configuration;
-use crate::error::LedgerError;
-use crate::execute::{self, Execution, Stopped, execute_block};
-use crate::group_state::GroupState;
-use crate::moves::Markers;
-use crate::slots::{first_slots, slot_of};
+use crate::execute::{Execution, GroupState, Stopped, enter_epoch, execute_block};
+use crate::model::configuration::at_genesis;
+use crate::model::error::LedgerError;
+use crate::model::slots::{first_slots, slot_of};
+use crate::model::transaction::{Place, keys};
+use crate::model::value::{Entry, Receipt, Value, Version};
 use crate::store::{BlockCommit, Store};
+use crate::tables::moves::markers::Markers;
+use crate::tables::recovery::ImposedEpoch;
 use crate::tree::Tree;
-use crate::two_phase::Place;
-#[cfg(any(test, feature = "planted-faults"))]
-use crate::two_phase::{Planted, PlantedFault};
-use crate::value::{Entry, Receipt, Value, Version};
 use latest::Latest;
 use seen::SeenSet;
 use std::collections::BTreeSet;
@@ -40,16 +37,16 @@ use witan_types::{
     Transaction, TxId, merkle_list,
 };
 
-/// What executing a block gave.
+/// The result of executing a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Executed {
     /// What to write, atomically.
     pub commit: Arc<BlockCommit>,
-    /// Transactions of the block that did not execute and may in a later one, and why.
+    /// The deferred transactions, each with the reason.
     pub deferred: Vec<(TxId, Stopped)>,
-    /// Transactions across groups that are pending from here on.
+    /// The cross-shard transactions that the block started.
     pub started: Vec<TxId>,
-    /// Keys that are free again, or freer than they were.
+    /// The keys that lost a lock or a claim.
     pub freed: BTreeSet<Key>,
 }
 
@@ -57,8 +54,7 @@ pub struct Executed {
 #[derive(Debug)]
 pub struct Ledger<S> {
     store: S,
-    /// Those of genesis. What voters judge by is in it and never changes, so that no vote depends on how far a voter has
-    /// executed.
+    /// Voters validate by these. They never change, so no vote depends on how far a voter has executed.
     genesis_parameters: Parameters,
     tip: Header,
     outcome: Outcome,
@@ -67,7 +63,7 @@ pub struct Ledger<S> {
     seen: SeenSet,
     state: GroupState,
     /// The epoch that operators imposed after the tip. It enters the state with its first block.
-    imposed: Option<configuration::ImposedEpoch>,
+    imposed: Option<ImposedEpoch>,
 }
 
 /// A tree without entries, of the slots that a group owns from the start.
@@ -76,11 +72,11 @@ fn empty_tree(store: &impl Store, genesis: &Genesis, group: GroupId) -> Tree {
 }
 
 impl<S: Store> Ledger<S> {
-    /// Opens the ledger that `store` holds, or starts one from genesis; then the second part is the genesis commit,
-    /// which the caller writes like any other.
+    /// Opens the ledger in `store`, or creates one from genesis. A new one comes with the genesis commit, which the caller
+    /// writes like any other.
     ///
     /// # Errors
-    /// If what is stored is incomplete, damaged, or another network's.
+    /// If the stored ledger is incomplete, damaged, or another network's.
     pub fn open(
         store: S,
         genesis: &Genesis,
@@ -134,7 +130,7 @@ impl<S: Store> Ledger<S> {
         let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
         let records = recover::read_records(&store, &mut state)?;
         let mut empty = empty_tree(&store, genesis, group);
-        if let Some(markers) = state.moves.markers() {
+        if let Some(markers) = state.moves().markers() {
             empty.mark(&markers.by_slot());
         }
         let tree = recover::from_checkpoint(&store, empty.clone(), tip, &records)
@@ -147,7 +143,7 @@ impl<S: Store> Ledger<S> {
         let genesis_parameters = genesis.parameters.clone();
         let seen = SeenSet::rebuild(&store, &header, genesis_parameters.max_tx_lifetime_ms)?;
         let (unflushed, trees) = (Unflushed::default(), StateTrees::new(tip, tree));
-        trees.set_tenure(state.moves.markers().map(|_| &state.tenure));
+        trees.set_tenure(state.moves().markers().map(|_| state.ownership().tenure()));
         Ok(Ledger {
             store,
             genesis_parameters,
@@ -170,21 +166,21 @@ impl<S: Store> Ledger<S> {
         assert_eq!(header.height, self.tip.height + 1, "blocks must execute in order");
         assert_eq!(header.parent, self.outcome.block_id, "a block must execute on its parent's state");
         if header.epoch != self.tip.epoch {
-            self.state.enter_epoch(&self.tip, self.imposed.take());
+            enter_epoch(&mut self.state, &self.tip, self.imposed.take());
         }
-        let Ledger { store, unflushed, seen, state, genesis_parameters, trees, .. } = self;
+        let Ledger { store, unflushed, seen, state, trees, .. } = self;
         let view = Latest { store: &*store, unflushed, trees, seen };
         let is_seen =
             |known: &IdentifiedTransaction| seen.contains(&known.id(), known.transaction.expires_at_ms);
-        let execution = execute_block(&view, &block, &is_seen, genesis_parameters.max_tx_lifetime_ms, state);
+        let execution = execute_block(&view, &block, &is_seen, state);
         let Execution { receipts, parties, changes, deferred, started, freed, outbox_root, skipped: _ } =
             execution;
         let markers = Markers::written_in(&changes).map(|markers| markers.by_slot());
         let root = self.trees.advance_marked(hashes(&changes), markers.as_deref());
-        self.trees.set_tenure(self.state.moves.markers().map(|_| &self.state.tenure));
+        self.trees.set_tenure(self.state.moves().markers().map(|_| self.state.ownership().tenure()));
         self.seen.advance(header.time_ms);
         self.seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
-        let next_epoch = self.state.epoch.next.as_ref().map(|next| next.record.hash());
+        let next_epoch = self.state.epochs().next().map(|next| next.record.hash());
         self.outcome = Outcome { next_epoch, ..outcome_of(header, root, &receipts, outbox_root) };
         self.tip = header.clone();
         let outcome = self.outcome.clone();
@@ -193,7 +189,7 @@ impl<S: Store> Ledger<S> {
         Executed { commit, deferred, started, freed }
     }
 
-    /// The store holds every block up to this height now: they are read there from here on.
+    /// Reports that the store holds every block up to this height.
     pub fn flushed(&mut self, height: Height) {
         self.unflushed.drop_up_to(height);
     }
@@ -203,12 +199,12 @@ impl<S: Store> Ledger<S> {
         &self.tip
     }
 
-    /// What came out of the newest executed block.
+    /// The outcome of the latest block.
     pub fn tip_outcome(&self) -> &Outcome {
         &self.outcome
     }
 
-    /// What came out of the block at a height.
+    /// The outcome of the block at a height.
     pub fn outcome(&self, height: Height) -> Option<Outcome> {
         let unflushed = self.unflushed.commit(height).map(|commit| commit.outcome.clone());
         unflushed.or_else(|| self.store.outcome(height))
@@ -229,68 +225,63 @@ impl<S: Store> Ledger<S> {
     /// Starts reading the pages of the state tree that these transactions may change, so that executing them does not
     /// wait for the disk.
     pub fn prefetch<'a>(&self, transactions: impl Iterator<Item = &'a IdentifiedTransaction>) {
-        self.trees.prefetch(transactions.flat_map(|known| execute::keys(&known.transaction)));
+        self.trees.prefetch(transactions.flat_map(|known| keys(&known.transaction)));
     }
 
-    /// What the group goes by from the next block on.
+    /// The parameters of the next block.
     pub fn parameters(&self) -> &Parameters {
-        self.state.configuration.parameters()
+        self.state.configuration().parameters()
     }
 
-    /// The version of the configuration that made these parameters what they are.
+    /// The configuration version of these parameters.
     pub fn parameters_version(&self) -> u64 {
-        self.state.configuration.version()
+        self.state.configuration().version()
     }
 
     /// Whether a transaction executed already, or is pending, and could otherwise execute again.
     pub fn is_seen(&self, known: &IdentifiedTransaction) -> bool {
         self.seen.contains(&known.id(), known.transaction.expires_at_ms)
-            || self.state.coordinator.get(&known.id()).is_some()
+            || self.state.coordinator().get(&known.id()).is_some()
             || self.state.is_inherited(known.id(), known.transaction.expires_at_ms)
     }
 
-    /// The same of a transaction of which nothing is known but its id.
+    /// Like [`Ledger::is_seen`], by ID alone.
     pub fn remembers(&self, id: &TxId) -> bool {
-        self.seen.contains_whenever_it_expires(id) || self.state.coordinator.get(id).is_some()
+        self.seen.contains_id(id) || self.state.coordinator().get(id).is_some()
     }
 
-    /// Whether a transaction is for another group to take in: that of its first key.
+    /// Whether another group owns a transaction's first key, and so admits it.
     pub fn is_elsewhere(&self, transaction: &Transaction) -> bool {
         self.place(transaction) == Place::Elsewhere
     }
 
     /// The groups in which a transaction executes.
     pub(crate) fn place(&self, transaction: &Transaction) -> Place {
-        self.state.place(transaction)
+        self.state.ownership().place(transaction)
     }
 
-    /// The same, judging users' signatures under another scheme: for the simulator.
+    /// Verifies users' signatures under another scheme, for the simulator.
     #[must_use]
     pub fn under(mut self, scheme: Scheme) -> Ledger<S> {
-        self.state.scheme = scheme;
+        self.state.set_scheme(scheme);
         self
     }
 
-    /// The state beside the keys of users, to be compared.
+    /// The tables, for comparisons.
     #[cfg(test)]
     pub(crate) fn state(&self) -> &GroupState {
         &self.state
     }
 
-    /// The same with a mistake planted, which tests have to find.
+    /// Enables a mutant, which tests must catch.
     #[cfg(any(test, feature = "planted-faults"))]
     #[must_use]
-    pub fn planted(mut self, fault: PlantedFault) -> Ledger<S> {
-        self.state.planted = Planted::one(fault);
-        if fault == PlantedFault::RestartRefillsBudget
-            && let Some(budget) = &mut self.state.access.budget
-        {
-            *budget = configuration::OpenBudget::new(budget.bytes_per_minute());
-        }
+    pub fn planted(mut self, fault: crate::model::faults::PlantedFault) -> Ledger<S> {
+        self.state.plant(fault);
         self
     }
 
-    /// What a key holds after the newest executed block.
+    /// A key's entry after the latest block.
     pub fn entry(&self, key: &Key) -> Option<Entry> {
         self.unflushed.entry(key).map_or_else(|| self.store.entry(key), Option::clone)
     }
@@ -300,26 +291,26 @@ impl<S: Store> Ledger<S> {
         self.unflushed.find_transaction(id).or_else(|| self.store.find_transaction(id))
     }
 
-    /// Makes proofs of what the state held at the newest heights, on any thread.
+    /// A handle that builds state proofs for the latest heights, on any thread.
     pub fn proofs(&self) -> ProofWindow {
         self.trees.window().clone()
     }
 
-    /// The store below.
+    /// The underlying store.
     pub fn store(&self) -> &S {
         &self.store
     }
 
-    /// The store below, to write to.
+    /// The underlying store, for writing.
     pub fn store_mut(&mut self) -> &mut S {
         &mut self.store
     }
 }
 
-/// What a group holds from the start: the root group the configuration, every other one its balances.
+/// A group's state at genesis: the configuration in the root group, and the balances in a shard.
 fn first_state(genesis: &Genesis, group: GroupId) -> Vec<(Key, Option<Entry>)> {
     if group == GroupId::ROOT {
-        return configuration::at_genesis(genesis).into_changes(0);
+        return at_genesis(genesis).into_changes(0);
     }
     issue(genesis, group)
 }

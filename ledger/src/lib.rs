@@ -25,7 +25,11 @@
 //!   carry it again. Execution never waits for a lock, so it cannot deadlock.
 //! - State proofs are available only for the latest [`PROOF_WINDOW`] heights.
 //!
-//! Start reading at `ledger.rs`, then `execute.rs`.
+//! # Layers
+//!
+//! Each uses only those before it: `model`, [`tree`], [`store`], `tables`, [`execute`], and then [`ledger`] with its
+//! [`mempool`], [`snapshot`]s and [`export`]s. Modules such as [`two_phase`] and [`moves`] gather the public types of
+//! one subject from those layers. Start reading at `ledger.rs`, then `execute/block.rs`.
 //!
 //! # Example: find the slot of a key
 //!
@@ -41,32 +45,26 @@
 //! ```
 
 pub mod absence;
-mod channels;
-pub mod clock;
 pub mod configuration;
 pub mod cost;
-pub mod directory;
-pub mod error;
 pub mod execute;
 pub mod expiry;
 pub mod export;
 #[cfg(test)]
 mod fixtures;
-mod group_state;
 pub mod ledger;
-pub mod locks;
 pub mod memory_store;
 pub mod mempool;
+mod model;
 pub mod moves;
 pub mod portable;
 pub mod records;
 pub mod shards;
-pub mod slots;
 pub mod snapshot;
 pub mod store;
+mod tables;
 pub mod tree;
 pub mod two_phase;
-pub mod value;
 
 pub use clock::{TimeVerdict, judge_time, median, propose_time};
 pub use configuration::{EpochRecord, Member, UnsoundEpoch, ValidatorRecord};
@@ -79,12 +77,14 @@ pub use ledger::{
 };
 pub use memory_store::MemoryStore;
 pub use mempool::{Limits, Mempool, Origin, Refusal};
+pub use model::{clock, error, slots, value};
 pub use portable::{
     EpochLink, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, PortableEpoch, PortableOutcome, PortablePart,
     PortableReceipt, PortableSlotProof, PortableStateProof, SlotEntry,
 };
 pub use slots::{SLOTS, SlotMap, SlotSet, first_owner, first_slots, slot_of};
 pub use store::{BlockCommit, Store};
+pub use tables::{directory, locks};
 pub use tree::{
     MAX_PAGE_BYTES, PageId, PageStore, Paging, SavedTree, SlotMarker, SlotProof, SlotState, StateProof, Tree,
     TreeCheckpoint,

@@ -1,8 +1,8 @@
 //! A [`Store`] in memory, for the simulator and for tests.
 
+use crate::model::value::{Entry, Receipt};
 use crate::snapshot::{Part, STATE_WINDOW, SnapshotVerifier};
 use crate::store::{BlockCommit, Store};
-use crate::value::{Entry, Receipt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The mempool: transactions that wait for a block, within named bounds, and share blocks fairly when they do not all fit.
+//! The mempool: a bounded set of transactions that wait for a block, and share blocks fairly when they do not all fit.
 
 mod retry;
 mod rotation;
@@ -44,14 +44,14 @@ impl Default for Limits {
     }
 }
 
-/// What keeps a transaction that waits from executing.
+/// The obstacle on which a transaction is parked.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Parked {
     /// It would lock this key, which another transaction holds or claims.
     Lock(Key),
-    /// Another transaction holds this key. This one is of one group alone, and leaves the key free.
+    /// Another transaction holds this key. This one is single-shard, and needs no lock.
     Key(Key),
-    /// No more may be sent to this group.
+    /// The channel to this group is full.
     Group(GroupId),
     /// Its own group has no room for it until others have ended.
     Room,
@@ -61,7 +61,7 @@ pub enum Parked {
     Moving,
 }
 
-/// Why a transaction may not wait here.
+/// The reason for which a transaction is not admitted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refusal {
     /// No room for it: too many transactions or bytes.
@@ -79,7 +79,7 @@ pub enum Refusal {
 #[derive(Clone, Debug)]
 struct Waiting {
     known: IdentifiedTransaction,
-    /// A batch brings it into a block.
+    /// It is in a batch.
     is_batched: bool,
     /// The block that deferred it first.
     deferred_at: Option<Height>,
@@ -91,8 +91,8 @@ struct Waiting {
     lacked_room: bool,
 }
 
-/// In which order those go that met the same: by the block that first deferred them, and by their ids. All members agree on that, so none
-/// waits for a leader to carry what it does not offer.
+/// The order in which the transactions on one obstacle are unparked: by the block that first deferred them, and then by ID.
+/// All members agree on it, so none waits for a transaction that the leader does not offer.
 type Turn = (Height, TxId);
 
 /// Transactions that wait for a block, in the order of their arrival.
@@ -110,9 +110,9 @@ pub struct Mempool {
     shares: Shares,
     /// The block time up to which backoffs have ended; Unix milliseconds.
     block_time_ms: u64,
-    /// What each transaction waits for that can't execute now, by the number of its arrival.
+    /// The obstacle of each parked transaction, by arrival number.
     parked: BTreeMap<u64, Parked>,
-    /// The same the other way round: after each block it is asked who waits for what that changed.
+    /// The reverse index, for the obstacles that a block has removed.
     parked_by_obstacle: BTreeMap<Parked, BTreeSet<Turn>>,
     /// When each of these expires, with the number of its arrival.
     parked_by_expiry: BTreeSet<(u64, u64)>,
@@ -137,10 +137,10 @@ impl Mempool {
         }
     }
 
-    /// Takes a transaction in, behind all others.
+    /// Admits a transaction at the end of the queue.
     ///
     /// # Errors
-    /// If it is here already, or a bound would not hold.
+    /// If it is a duplicate, or exceeds a limit.
     pub fn add(&mut self, known: IdentifiedTransaction) -> Result<(), Refusal> {
         self.check_bounds(&known)?;
         let cost = Cost::minimum(&known);
@@ -238,7 +238,7 @@ impl Mempool {
             if *is_batched || unfit || self.parked.contains_key(arrival) || exclude(&known.id()) {
                 continue;
             }
-            // No smaller one behind it goes first: else a large one might never go.
+            // No smaller one overtakes it, or a large one could starve.
             if known.size() > room || taken.len() >= MAX_BATCH_TRANSACTIONS {
                 break;
             }
@@ -248,7 +248,7 @@ impl Mempool {
         taken
     }
 
-    /// Takes a transaction out. Says whether it was here.
+    /// Removes a transaction, and returns whether it was present.
     pub fn remove(&mut self, id: &TxId) -> bool {
         let Some(arrival) = self.arrivals.remove(id) else { return false };
         self.set_free(arrival);
@@ -263,8 +263,8 @@ impl Mempool {
         true
     }
 
-    /// Whether a transaction that is here is in a batch, so that [`Mempool::take`] leaves it out. One that is parked is not put
-    /// into one. Says whether it is as wanted now.
+    /// Marks a transaction as batched, so that [`Mempool::take`] skips it, or clears that mark. A parked one cannot be
+    /// batched. Returns whether it now has the requested state.
     pub fn set_batched(&mut self, id: &TxId, is_batched: bool) -> bool {
         let Some(arrival) = self.arrivals.get(id) else { return false };
         let is_refused = is_batched && self.parked.contains_key(arrival);
@@ -280,7 +280,7 @@ impl Mempool {
         waiting.is_some_and(|waiting| waiting.is_batched)
     }
 
-    /// A transaction that is here met this in the block at `height`: it is offered no more until that is gone.
+    /// Parks a transaction that the block at `height` deferred. It is not offered again until it is unparked.
     pub fn park(&mut self, id: &TxId, until: Parked, height: Height) {
         self.set_batched(id, false);
         let Some(arrival) = self.arrivals.get(id).copied() else { return };
@@ -302,7 +302,7 @@ impl Mempool {
         }
     }
 
-    /// Forgets what the transaction of this arrival met, if anything.
+    /// Unparks the transaction with this arrival number, if it is parked.
     fn set_free(&mut self, arrival: u64) {
         let Some(obstacle) = self.parked.remove(&arrival) else { return };
         let Some(Waiting { known, deferred_at, .. }) = self.by_arrival.get(&arrival) else { return };
@@ -315,14 +315,14 @@ impl Mempool {
         }
     }
 
-    /// Of the transactions that met this those that were deferred first, `most` of them, are offered again. Says how many that are.
+    /// Unparks at most `most` transactions on an obstacle, the earliest deferred first, and returns their number.
     pub fn unpark(&mut self, obstacle: &Parked, most: usize) -> usize {
         let turns = self.parked_by_obstacle.get(obstacle).into_iter().flatten();
         let turns = turns.take(most).copied().collect();
         self.offer(turns)
     }
 
-    /// The first of these that met this, `most` of them, are offered again. Says how many that are.
+    /// Unparks the first `most` of these, and returns their number.
     pub fn unpark_these(
         &mut self,
         these: impl Iterator<Item = TxId>,
@@ -350,12 +350,12 @@ impl Mempool {
         self.parked_by_obstacle.get(obstacle).into_iter().flatten().filter_map(|(_, id)| self.get(id))
     }
 
-    /// Whether any waits until this is gone.
+    /// Whether any transaction is parked on this obstacle.
     pub fn is_parked_on(&self, obstacle: &Parked) -> bool {
         self.parked_by_obstacle.contains_key(obstacle)
     }
 
-    /// The groups to which more must be sent before some that wait here can execute.
+    /// The groups on whose full channels transactions are parked.
     pub fn parked_for(&self) -> Vec<GroupId> {
         let from_groups_on = self.parked_by_obstacle.range(Parked::Group(GroupId::ROOT)..);
         let group = |(obstacle, _): (&Parked, &BTreeSet<Turn>)| match obstacle {
@@ -365,7 +365,7 @@ impl Mempool {
         from_groups_on.map_while(group).collect()
     }
 
-    /// Whether any waits for this key, be it to lock it.
+    /// Whether any transaction is parked on this key, with or without a lock.
     pub fn is_parked_on_key(&self, key: &Key) -> bool {
         self.is_parked_on(&Parked::Lock(key.clone())) || self.is_parked_on(&Parked::Key(key.clone()))
     }
@@ -375,7 +375,7 @@ impl Mempool {
         matches!(self.parked_by_obstacle.first_key_value(), Some((Parked::Lock(_), _)))
     }
 
-    /// How many could execute now, as far as is known, those in batches left out.
+    /// The number of transactions that are neither parked nor batched.
     pub fn unparked(&self) -> usize {
         self.len() - self.parked.len() - self.batched
     }
@@ -385,7 +385,7 @@ impl Mempool {
         self.unparked() > 0
     }
 
-    /// When the first of those expires that can't execute now; Unix milliseconds.
+    /// The earliest expiry of a parked transaction; Unix milliseconds.
     pub fn parked_until_ms(&self) -> Option<u64> {
         self.parked_by_expiry.first().map(|(expires_at_ms, _)| *expires_at_ms)
     }
@@ -401,7 +401,7 @@ impl Mempool {
         waiting.map(|waiting| &waiting.known)
     }
 
-    /// Takes out what is void in blocks of this time and later, and says what that was.
+    /// Removes and returns the transactions that have expired at this block time.
     pub fn expire(&mut self, block_time_ms: u64) -> Vec<TxId> {
         let mut expired = Vec::new();
         while let Some((expires_at_ms, arrival)) = self.by_expiry.first() {
@@ -433,22 +433,22 @@ impl Mempool {
         self.by_arrival.range(arrival..).filter(may_go).map(|(number, waiting)| (*number, &waiting.known))
     }
 
-    /// The number of the next transaction to come.
+    /// The next arrival number.
     pub fn next_arrival(&self) -> u64 {
         self.next_arrival
     }
 
-    /// How many wait.
+    /// The number of transactions.
     pub fn len(&self) -> usize {
         self.by_arrival.len()
     }
 
-    /// Whether none waits.
+    /// Whether it is empty.
     pub fn is_empty(&self) -> bool {
         self.by_arrival.is_empty()
     }
 
-    /// Bytes of all that wait.
+    /// The total size of the transactions.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -1,8 +1,8 @@
-//! Proofs that stand alone: what a node hands out, and what is judged from genesis without any node.
+//! Self-contained proofs, which verify from genesis without a node.
 
-use crate::configuration::EpochRecord;
+use crate::model::configuration::EpochRecord;
+use crate::model::value::{Entry, Receipt};
 use crate::tree::{SlotProof, StateProof};
-use crate::value::{Entry, Receipt};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUPS;
@@ -19,7 +19,7 @@ pub struct PortableStateProof {
     pub key: Key,
     /// What it holds, or `None` if nothing.
     pub entry: Option<Entry>,
-    /// The way from there to the state root in the seal.
+    /// The Merkle path to the state root in the seal.
     pub proof: StateProof,
 }
 
@@ -35,7 +35,7 @@ pub struct PortableReceipt {
     pub header: SealedHeader,
     /// Its receipt.
     pub receipt: Receipt,
-    /// The way from there to the receipts root in the seal.
+    /// The Merkle path to the receipts root in the seal.
     pub proof: ListProof,
 }
 
@@ -45,8 +45,8 @@ impl Wire for PortableReceipt {
 
 /// The most keys of a slot that can be proved as a whole.
 pub const MAX_SLOT_ENTRIES: usize = 4_096;
-/// The most bytes that the entries of such a proof may take: an answer that holds them twice as hex, once in the proof and once for
-/// people, stays far below the 10 MiB that a response may have by default.
+/// The maximum size of a slot proof's entries. A response holds them twice as hex, and stays far below the default limit of
+/// 10 MiB.
 pub const MAX_SLOT_BYTES: usize = 1024 * 1024;
 
 /// One key of a slot with what it holds.
@@ -68,7 +68,7 @@ pub struct PortableSlotProof {
     /// Every key in it, ascending.
     #[borsh(deserialize_with = "bounded::<MAX_SLOT_ENTRIES, _, _>")]
     pub entries: Vec<SlotEntry>,
-    /// The way from the slot to the state root in the seal.
+    /// The Merkle path from the slot to the state root in the seal.
     pub proof: SlotProof,
 }
 
@@ -84,15 +84,14 @@ impl Wire for PortableSlotProof {
     const MAX_BYTES: usize = SealedHeader::MAX_BYTES + 2 + 4 + MAX_SLOT_BYTES + SlotProof::MAX_BYTES;
 }
 
-/// What a group that took part in a transaction did about it: its cursor in the channel from the coordinator, which has
-/// passed the decision or not.
+/// A participant's cursor in the channel from the coordinator, which shows whether it has applied the decision.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct PortablePart {
     /// A block of the group.
     pub header: SealedHeader,
-    /// What stands there under [`Record::Incoming`](crate::records::Record::Incoming) of the coordinator.
+    /// The entry of the coordinator's [`Record::Incoming`](crate::records::Record::Incoming).
     pub cursor: Entry,
-    /// The way from there to the state root in the seal.
+    /// The Merkle path to the state root in the seal.
     pub proof: StateProof,
 }
 
@@ -103,8 +102,7 @@ impl Wire for PortablePart {
 /// How a transaction ended in all groups it touches, with all that is needed to prove it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct PortableOutcome {
-    /// The transaction: its id is the receipt's. None if whoever made the proof no longer finds its bytes, and then what it
-    /// was to do is not told.
+    /// The transaction, or `None` if the prover no longer has its bytes.
     pub transaction: Option<SignedTransaction>,
     /// Its receipt in the group that coordinated it, or that alone executed it.
     pub receipt: PortableReceipt,
@@ -119,7 +117,7 @@ impl Wire for PortableOutcome {
         + (4 + MAX_GROUPS * PortablePart::MAX_BYTES);
 }
 
-/// The most epochs that one chain of links leads over; who has more to go takes several chains.
+/// The most links in one chain. A longer history takes several chains.
 pub const MAX_LINKS: usize = 128;
 /// The maximum size of the encoded links in a proof document. Beyond it, the oldest are left out.
 pub const MAX_DOCUMENT_LINK_BYTES: usize = 16 * 1024 * 1024;
@@ -127,9 +125,9 @@ pub const MAX_DOCUMENT_LINK_BYTES: usize = 16 * 1024 * 1024;
 /// From one epoch of the root group to the next.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct EpochLink {
-    /// The last block of the one, whose seal names the hash of the other's record.
+    /// The earlier epoch's last block, whose seal names the hash of the later one's record.
     pub closing: SealedHeader,
-    /// The other's record.
+    /// The later epoch's record.
     pub record: EpochRecord,
 }
 

@@ -25,12 +25,13 @@ pub use links::{HeadAssembler, RootLink};
 pub use sort::Scratch;
 pub use verify::SnapshotVerifier;
 
-use crate::configuration::{EpochRecord, reading};
-use crate::directory::Directory;
-use crate::records::Record;
-use crate::slots::SLOTS;
+use crate::model::configuration::EpochRecord;
+use crate::model::records::Record;
+use crate::model::slots::SLOTS;
+use crate::model::value::{Entry, Receipt};
+use crate::tables::directory::Directory;
+use crate::tables::reading::configuration as reading;
 use crate::tree::{SlotMarker, SlotState, Tree};
-use crate::value::{Entry, Receipt};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::codec::bounded;
@@ -262,17 +263,18 @@ pub fn always_pinned(group: GroupId) -> Option<Height> {
 /// Reads the number of a group's messages that `other` has acknowledged. It is 0 for a closed channel, which drops its
 /// messages unacknowledged.
 pub fn acknowledged_count(entry_of: impl Fn(&Key) -> Option<Entry>, other: GroupId) -> u64 {
-    let is_closed = entry_of(&Record::Fence(other).key()).as_ref().is_some_and(crate::group_state::is_closed);
+    let is_closed =
+        entry_of(&Record::Fence(other).key()).as_ref().is_some_and(crate::tables::channels::is_closed);
     entry_of(&Record::Outgoing(other).key())
         .filter(|_| !is_closed)
         .as_ref()
-        .and_then(crate::records::reading::outgoing)
+        .and_then(crate::tables::reading::transactions::outgoing)
         .map_or(0, |it| it.acknowledged)
 }
 
 /// Reads the number of messages that a group has sent to `other`, and the number that it has consumed from it.
 pub fn channel_counts(entry_of: impl Fn(&Key) -> Option<Entry>, other: GroupId) -> (u64, u64) {
-    use crate::records::reading::{consumed, sent};
+    use crate::tables::reading::transactions::{consumed, sent};
     let count = |record: Record, read: fn(&Entry) -> Option<u64>| {
         entry_of(&record.key()).as_ref().and_then(read).unwrap_or(0)
     };

@@ -1,7 +1,7 @@
-//! What the ledger reads from disk, and what it writes: one atomic commit a block.
+//! The ledger's interface to the disk: its reads, and one atomic commit per block.
 
+use crate::model::value::{Entry, Parties, Receipt};
 use crate::tree::Paging;
-use crate::value::{Entry, Parties, Receipt};
 use std::fmt::Debug;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use witan_types::{Block, Header, Height, IdentifiedTransaction, Key, Outcome, Se
 pub struct BlockCommit {
     /// The block.
     pub block: Arc<Block>,
-    /// What came out.
+    /// Its outcome.
     pub outcome: Outcome,
     /// One for each executed transaction, in order.
     pub receipts: Vec<Receipt>,
-    /// Whom the transaction of each receipt concerns, in the same order.
+    /// The parties of each receipt's transaction.
     pub parties: Vec<Parties>,
     /// Each changed key once, ascending, with its new entry or `None` if it is gone.
     pub changes: Vec<(Key, Option<Entry>)>,
@@ -33,8 +33,8 @@ impl BlockCommit {
     }
 }
 
-/// The flushed ledger of one group, as the pure rooms read it. Never fails: a store that can't read its disk ends the
-/// process cleanly, with the reason. Height 0 holds the genesis state once it was committed.
+/// The flushed ledger of one group, as the pure crates read it. Reads never fail: a store that cannot read its disk ends
+/// the process with the reason. Height 0 holds the genesis state.
 pub trait Store: Debug {
     /// Height of the newest committed block; `None` before genesis was committed.
     fn tip(&self) -> Option<Height>;
@@ -68,7 +68,7 @@ pub trait Store: Debug {
     fn block_header(&self, height: Height) -> Option<Header> {
         self.block(height).map(|block| block.header.clone())
     }
-    /// What came out of the block at a height.
+    /// The outcome of the block at a height.
     fn outcome(&self, height: Height) -> Option<Outcome>;
     /// The seal of the block at a height, once there is one.
     fn seal(&self, height: Height) -> Option<Seal>;
@@ -103,7 +103,7 @@ pub trait Store: Debug {
     fn receipts(&self, height: Height) -> Vec<Receipt>;
     /// Where a transaction was executed, and its receipt.
     fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)>;
-    /// Where the state tree puts what does not stay in memory; `None` if all of it stays.
+    /// The page store of the state tree, or `None` if the whole tree stays in memory.
     fn paging(&self) -> Option<Paging> {
         None
     }

@@ -29,7 +29,7 @@ pub(crate) use past::{Past, Undo};
 pub use proof::{OtherLeaf, StateProof};
 pub use whole::SlotProof;
 
-use crate::slots::{SLOTS, SlotSet, slot_of_hashed};
+use crate::model::slots::{SLOTS, SlotSet, slot_of_hashed};
 use borsh::{BorshDeserialize, BorshSerialize};
 use hashing::{AtOnce, EMPTY, FOREIGN, Hashing, TOP, root_hash, slot_text};
 use node::Node;
@@ -61,10 +61,10 @@ pub struct SlotMarker {
     pub state: SlotState,
 }
 
-/// Stands for the slot of reserved keys, which have none: above every slot.
+/// The pseudo-slot of the reserved keys, above all slots.
 const RESERVED: u16 = SLOTS;
 
-/// Where a key stands in the tree.
+/// A key's position in the tree.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Place {
     pub(crate) slot: u16,
@@ -84,7 +84,7 @@ impl Place {
         Place { slot, path: hash }
     }
 
-    /// As `cmp`, which the slots and the first bits of the paths nearly always settle.
+    /// Like `cmp`, but usually decided by the slots and the paths' first bits.
     fn order(&self, other: &Place) -> Ordering {
         let heads = (self.slot, head(&self.path)).cmp(&(other.slot, head(&other.path)));
         heads.then_with(|| self.path.cmp(&other.path))
@@ -117,23 +117,24 @@ fn middle(changes: &[Change], depth: usize) -> usize {
     changes.partition_point(|change| !path_bit(&change.place.path, depth))
 }
 
-/// Where the hash of a slot, or of the reserved keys, stands among the hashes of the top. These stand as in a heap: the
-/// state root at 0, that of all slots at 1, the two below `n` at `2n` and `2n + 1`, and so the slots from `SLOTS` on; after
-/// them that of the reserved keys.
+/// The index of a slot's hash, or that of the reserved keys, among the top hashes. They form a heap: the state root is at
+/// 0, the root of all slots at 1, and the children of `n` at `2n` and `2n + 1`. The slots start at `SLOTS`, and the
+/// reserved keys follow them.
 fn index_of(slot: u16) -> u16 {
     slot.saturating_add(SLOTS)
 }
 
-/// Where the state root stands among the hashes of the top.
+/// The index of the state root among the top hashes.
 const ROOT: u16 = 0;
-/// Where the hash of all slots stands.
+/// The index of the root of all slots.
 const ALL_SLOTS: u16 = 1;
 
-/// For how many slots an update reads ahead, and makes hashes together: what they need fits a processor's first caches, and there are
-/// enough that don't wait for each other.
+/// The number of slots that an update prefetches and hashes as one batch. Their data fits the CPU's first caches, and has
+/// enough independent hashes.
 const READ_TOGETHER: usize = 64;
 
-/// With more changes than this in so many slots each hash is made at once: those that are wanted take a kilobyte of memory a change.
+/// Above this many changes in a batch of slots, hashes are computed one by one, because batching takes a kilobyte per
+/// change.
 const MOST_TOGETHER: usize = 8_192;
 
 /// A slot with its tree. The last one is that of the reserved keys, which has no marker.
@@ -182,13 +183,13 @@ impl Tree {
         tree
     }
 
-    /// The same, of which from the next update on no more stays in memory than `paging` says.
+    /// Limits the tree's memory to what `paging` allows, from the next update on.
     #[must_use]
     pub fn paged(self, paging: Option<Paging>) -> Tree {
         Tree { paging, ..self }
     }
 
-    /// The root that stands for all of it.
+    /// The state root.
     pub fn root(&self) -> Hash {
         self.hash(ROOT)
     }
@@ -209,7 +210,7 @@ impl Tree {
         self
     }
 
-    /// Likewise, in place. Returns what it replaced.
+    /// Like [`Tree::update`], in place. Returns the undo record.
     pub(crate) fn apply<'a>(&mut self, changes: impl IntoIterator<Item = (&'a Key, Option<Hash>)>) -> Undo {
         self.apply_by(are_hashed_faster_together(), changes)
     }
@@ -258,7 +259,7 @@ impl Tree {
         self.slots.iter().take(usize::from(SLOTS)).map(|slot| slot.root.leaves() as u64).collect()
     }
 
-    /// Like [`Tree::apply`], with hashes made together or each at once.
+    /// Like [`Tree::apply`], with batched or immediate hashing.
     fn apply_by<'a>(
         &mut self,
         together: bool,
@@ -293,15 +294,15 @@ impl Tree {
         paging.store.prefetch(pages.collect());
     }
 
-    /// Reads what an update will read, one change after another without waiting for it: the memory answers many at once,
-    /// while the update itself waits each time before it can hash.
+    /// Prefetches the memory that an update will read. These loads overlap, while the update would wait for each before it
+    /// can hash.
     fn read_ahead(&self, changes: &[Change]) {
         for Change { place, .. } in changes {
             black_box(self.slot(place.slot).map(|slot| slot.root.read_ahead(&place.path)));
         }
     }
 
-    /// `changes` are all of one slot; each comes out as what stood there before.
+    /// Applies the changes of one slot, and leaves the previous entry in each.
     fn exchange(&mut self, changes: &mut [Change]) {
         let Some(Change { place, .. }) = changes.first().copied() else { return };
         let Some(slot) = self.slots.get_mut(usize::from(place.slot)) else { return };
@@ -312,7 +313,7 @@ impl Tree {
         self.resident += slot.root.resident();
     }
 
-    /// Moves what is too much out of memory, slot after slot and round and round: a page that changes often goes once a round.
+    /// Evicts the excess pages, round robin by slot, so that a frequently changed page is written at most once per round.
     fn page_out(&mut self) {
         let Some(Paging { store, resident_keys }) = &self.paging else { return };
         while self.resident > *resident_keys {
@@ -324,7 +325,7 @@ impl Tree {
         }
     }
 
-    /// Makes the hashes above these changes again, each item all those of one slot. Returns for each its slot and the root of that.
+    /// Recomputes the hashes above these changes, of which each item has one slot's. Returns each slot with its root.
     fn refresh_slots(&mut self, together: bool, changes: &[&mut [Change]]) -> Vec<(u16, Hash)> {
         let count = changes.iter().map(|changes| changes.len()).sum();
         if together && count <= MOST_TOGETHER {
@@ -355,7 +356,7 @@ impl Tree {
         self.now().slot(place.slot).prove(&place.path)
     }
 
-    /// The tree as it is, to be read like a past one.
+    /// The current tree, as a [`Past`] without undo records.
     fn now(&self) -> Past<'_> {
         Past::new(self, std::iter::empty())
     }
@@ -369,7 +370,7 @@ impl Tree {
         self.hashes.get(usize::from(index)).copied().unwrap_or_default()
     }
 
-    /// From the roots of slots, which ascend, where the slots' hashes stand and what they are, descending.
+    /// Computes the indices and hashes of slots, in descending order, from their ascending roots.
     fn hashes_of(&self, roots: Vec<(u16, Hash)>) -> Vec<(u16, Hash)> {
         let marker = |slot: u16| self.slot(slot).and_then(|slot| slot.marker);
         let owned = roots.iter().filter_map(|(slot, root)| Some((marker(*slot)?, *root)));
@@ -387,8 +388,8 @@ impl Tree {
         hashes
     }
 
-    /// Takes in the hashes of slots, given by descending index, and makes all above them anew. Returns the replaced ones,
-    /// descending too.
+    /// Stores slot hashes, given by descending index, and recomputes all above them. Returns the replaced hashes in the
+    /// same order.
     fn refresh(&mut self, slots: Vec<(u16, Hash)>) -> Replaced {
         let mut replaced = Replaced::with_room_for(slots.len());
         if slots.is_empty() {

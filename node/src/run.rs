@@ -6,7 +6,7 @@ pub mod preflight;
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
-    ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
+    ExpensiveReads, Handles, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads,
 };
 use crate::api::peer_queries;
 use crate::api::{gauges, readiness_log, rejoin, space_watch};
@@ -233,9 +233,9 @@ impl Starting<'_> {
         let backend = Arc::new(self.backend(&storage, &shared, &peer_verifier, queues, disk)?);
         probed.get_or_init(|| Arc::downgrade(&backend));
         self.spawn_maintenance(&rpc_runtime, &backend, &storage);
-        let remote = Arc::clone(&backend.remote);
+        let remote = Arc::clone(&backend.ledgers.remote);
         rpc_runtime.spawn(async move { remote.run_forwarding(misrouted).await });
-        rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
+        rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend.strict_reader), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
         self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers, &token_files);
         let rpc = self.start_rpc(&rpc_runtime, rpc_config, tls, token_files, backend)?;
@@ -357,7 +357,7 @@ impl Starting<'_> {
             let faults = Arc::clone(&backend.faults);
             runtime.spawn(async move { faults.expire_faults().await });
         }
-        let remote = Arc::clone(&backend.remote);
+        let remote = Arc::clone(&backend.ledgers.remote);
         runtime.spawn(async move { remote.run_retries().await });
         runtime.spawn(rejoin::serve_request(Arc::clone(backend), self.home.rejoin_request_path()));
         space_watch::start(runtime, backend, storage, self.config);
@@ -447,30 +447,29 @@ impl Starting<'_> {
             queries,
             shared.clock.clone(),
         )?;
-        Ok(NodeBackend {
-            remote: Arc::new(elsewhere),
-            name: self.config.node.name.clone(),
+        let ledgers = crate::api::backend::Ledgers {
             node: self.keys.node_id(),
-            reader: self.keys.node.clone(),
             keys: self.validator_keys.iter().map(SecretKey::public).collect(),
-            chain: self.genesis.chain(),
             genesis: self.genesis.clone(),
-            mempool: limits,
+            chain: self.genesis.chain(),
             shared: Arc::clone(shared),
             stores: Stores {
                 all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),
                 topology,
             },
+            remote: Arc::new(elsewhere),
+            expensive: ExpensiveReads::new(),
+        };
+        let handles = Handles {
+            name: self.config.node.name.clone(),
+            node_key: self.keys.node.clone(),
+            mempool: limits,
             network: peer_verifier.network.clone(),
             signatures: Arc::clone(&peer_verifier.signatures),
             client_verifier: queues.client_verifier,
             commands: peer_verifier.commands.clone(),
             strict_reads: queues.strict_reads,
             log: storage.consensus_log(),
-            expensive: ExpensiveReads::new(),
-            lock_cache: LockCache::default(),
-            departures: Default::default(),
-            trials: trials(),
             faults: Arc::new(Faults::new(
                 shared.clock.clone(),
                 Arc::clone(&shared.script),
@@ -478,7 +477,8 @@ impl Starting<'_> {
                 peer_verifier.network.clone(),
             )),
             disk,
-        })
+        };
+        Ok(NodeBackend::new(ledgers, handles))
     }
 
     /// Starts the admin socket. The node works without it, so a failure, such as a path longer than about 100 bytes, is

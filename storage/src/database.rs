@@ -1,18 +1,18 @@
 //! The ledger database of all groups, which tools can open without touching the consensus log.
 
 use crate::error::StorageError;
+use crate::families;
 use crate::formats::{self, Formats};
 use crate::instance::Instance;
 use crate::ledger::{self, LedgerStore};
+use crate::migration;
 use crate::options::{FailureHandler, Options, Role};
-use crate::pages::PageFile;
-use crate::{migration, restore};
+use crate::switch;
+use crate::trees::Trees;
 use rocksdb::Cache;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use witan_ledger::{PageStore, Paging};
+use std::sync::Arc;
 use witan_types::{ChainId, GroupId};
 
 /// The ledger's folder in a data directory.
@@ -24,35 +24,6 @@ pub struct LedgerDb {
     pub(crate) instance: Arc<Instance>,
     pub(crate) trees: Arc<Trees>,
     on_failure: FailureHandler,
-}
-
-/// The page files of the groups' state trees, each opened on first use.
-pub(crate) struct Trees {
-    files: Mutex<BTreeMap<GroupId, Arc<PageFile>>>,
-    options: Options,
-    /// Serializes pruning steps, checkpoint commits and the start of an install, each of which reads a group's floor
-    /// and then acts on it.
-    floor_lock: Mutex<()>,
-}
-
-impl Trees {
-    pub(crate) fn pages(&self, dir: &Path, group: GroupId) -> Result<Arc<PageFile>, StorageError> {
-        let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(file) = files.get(&group) {
-            return Ok(Arc::clone(file));
-        }
-        let file = Arc::new(PageFile::open(dir, group, Arc::clone(&self.options.on_failure))?);
-        files.insert(group, Arc::clone(&file));
-        Ok(file)
-    }
-
-    pub(crate) fn paging(&self, store: Arc<dyn PageStore>) -> Paging {
-        Paging { store, resident_keys: self.options.resident_keys }
-    }
-
-    pub(crate) fn lock_floors(&self) -> MutexGuard<'_, ()> {
-        self.floor_lock.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl fmt::Debug for LedgerDb {
@@ -77,7 +48,7 @@ impl LedgerDb {
     ) -> Result<LedgerDb, StorageError> {
         LedgerDb::inspect(folder, &formats::LEDGER)?;
         let cache = Cache::new_lru_cache(options.cache_bytes);
-        let instance = Instance::open(folder, Role::Ledger, &ledger::FAMILIES, &formats::LEDGER, &cache)?;
+        let instance = Instance::open(folder, Role::Ledger, &families::FAMILIES, &formats::LEDGER, &cache)?;
         migration::migrate(&instance, &formats::LEDGER, migration::Limits::default())?;
         instance.set_chain(chain)?;
         LedgerDb::recover(instance, options)
@@ -85,15 +56,15 @@ impl LedgerDb {
 
     /// Completes an interrupted restore, and refuses a ledger that this version cannot use.
     pub(crate) fn inspect(folder: &Path, formats: &Formats) -> Result<(), StorageError> {
-        restore::recover(folder)?;
-        Instance::inspect(folder, Role::Ledger, &ledger::FAMILIES, formats)
+        switch::recover(folder)?;
+        Instance::inspect(folder, Role::Ledger, &families::FAMILIES, formats)
     }
 
     /// Wraps an instance, unless it lacks recent blocks.
     pub(crate) fn checked(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
         ledger::refuse_gaps(&instance)?;
         let on_failure = Arc::clone(&options.on_failure);
-        let trees = Arc::new(Trees { files: Mutex::default(), options, floor_lock: Mutex::default() });
+        let trees = Arc::new(Trees::new(options));
         Ok(LedgerDb { instance: Arc::new(instance), trees, on_failure })
     }
 

@@ -2,10 +2,15 @@
 
 use crate::database::{self, LedgerDb};
 use crate::error::StorageError;
+use crate::families;
+use crate::formats;
 use crate::instance::Instance;
 use crate::ledger::{self, LedgerStore};
+use crate::log;
 use crate::options::{Options, Role};
-use crate::{formats, log, original, restore, torn};
+use crate::original;
+use crate::switch;
+use crate::torn;
 use std::path::Path;
 use witan_types::{ChainId, GroupId};
 
@@ -33,7 +38,7 @@ pub fn check_original(dir: &Path) -> Result<(), StorageError> {
 
 /// Returns whether the next start will complete an interrupted restore. Until then the ledger cannot be checked.
 pub fn is_restoring(dir: &Path) -> bool {
-    restore::is_switching(&dir.join(database::FOLDER))
+    switch::is_switching(&dir.join(database::FOLDER))
 }
 
 /// Checks the ledger, and returns the root group for reading its entries, unless a start would find that group empty.
@@ -46,8 +51,8 @@ pub fn check_ledger(
     options: Options,
 ) -> Result<Option<LedgerStore>, StorageError> {
     let folder = dir.join(database::FOLDER);
-    Instance::inspect(&folder, Role::Ledger, &ledger::FAMILIES, &formats::LEDGER)?;
-    let Some(instance) = Instance::open_read_only(&folder, Role::Ledger, &ledger::FAMILIES, chain)? else {
+    Instance::inspect(&folder, Role::Ledger, &families::FAMILIES, &formats::LEDGER)?;
+    let Some(instance) = Instance::open_read_only(&folder, Role::Ledger, &families::FAMILIES, chain)? else {
         return Ok(None);
     };
     let is_complete = !ledger::installing(&instance)?.contains(&GroupId::ROOT);

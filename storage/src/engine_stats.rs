@@ -1,8 +1,8 @@
 //! RocksDB's own statistics of the ledger, for monitoring.
 
 use crate::database::LedgerDb;
-use crate::ledger::FAMILIES;
-use crate::merges;
+use crate::families::FAMILIES;
+use crate::instance::merges;
 
 /// The load of the ledger's database. Reading it does no I/O.
 #[derive(Clone, Copy, Debug)]

@@ -64,6 +64,23 @@ pub struct EvidencePlace {
     pub conflict: String,
 }
 
+fn encode_key(place: &EvidencePlace) -> Vec<u8> {
+    let EvidencePlace { group, epoch, validator, conflict } = place;
+    keys::join(*group, &[&epoch.0.to_be_bytes(), &validator.0.to_be_bytes(), conflict.as_bytes()])
+}
+
+fn decode_key(bytes: &[u8]) -> Option<EvidencePlace> {
+    let (group, rest) = bytes.split_first_chunk()?;
+    let (epoch, rest) = rest.split_first_chunk()?;
+    let (validator, conflict) = rest.split_first_chunk()?;
+    Some(EvidencePlace {
+        group: GroupId(u32::from_be_bytes(*group)),
+        epoch: Epoch(u64::from_be_bytes(*epoch)),
+        validator: ValidatorIndex(u16::from_be_bytes(*validator)),
+        conflict: std::str::from_utf8(conflict).ok()?.to_owned(),
+    })
+}
+
 /// What its key does not say.
 #[derive(BorshSerialize, BorshDeserialize)]
 struct Kept {
@@ -111,7 +128,7 @@ pub(crate) fn put(
         }
         let StoredEvidence { key, first, second, seen_ms, .. } = evidence;
         let kept = Kept { key, first, second, seen_ms };
-        batch.put_cf(instance.family(EVIDENCE), keys::evidence(&place), kept.encode());
+        batch.put_cf(instance.family(EVIDENCE), encode_key(&place), kept.encode());
         known.push(place);
     }
     Ok(())
@@ -125,11 +142,11 @@ pub(crate) fn read(
 ) -> Result<Vec<StoredEvidence>, StorageError> {
     let mut found = Vec::new();
     let mut iterator = instance.iterate(EVIDENCE, None);
-    iterator.seek(from.map(keys::evidence).unwrap_or_default());
+    iterator.seek(from.map(encode_key).unwrap_or_default());
     while found.len() < limit
         && let Some((key, value)) = iterator.item()
     {
-        let place = keys::decode_evidence(key).ok_or_else(|| instance.malformed("evidence key"))?;
+        let place = decode_key(key).ok_or_else(|| instance.malformed("evidence key"))?;
         let kept = Kept::decode(value).map_err(|error| instance.undecodable("evidence record", &error))?;
         let EvidencePlace { group, epoch, validator, conflict } = place;
         let Kept { key, first, second, seen_ms } = kept;

@@ -3,8 +3,8 @@
 //! The transaction and account indexes are not ordered by height, so deleting their entries would cost a write for
 //! each. Readers ignore entries below the floor instead, and compaction drops them.
 
+use crate::families::{ACCOUNTS, TRANSACTIONS};
 use crate::keys;
-use crate::ledger::{ACCOUNTS, TRANSACTIONS};
 use rocksdb::compaction_filter::Decision;
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};

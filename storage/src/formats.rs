@@ -4,8 +4,8 @@
 
 use crate::error::StorageError;
 use crate::instance::Instance;
+use crate::instance::format::FormatRange;
 use rocksdb::WriteBatch;
-use std::path::Path;
 
 /// Formats of the consensus log.
 pub(crate) const CONSENSUS: Formats = Formats { oldest: 1, steps: &[] };
@@ -39,9 +39,6 @@ pub(crate) const LEASE_LEDGER: u32 = 9;
 pub(crate) const SHARED_LEDGER: u32 = 10;
 /// The format of a ledger with a group that runs protocol version 6.
 pub(crate) const GENERATION_LEDGER: u32 = 11;
-
-/// Key of the format number (big-endian `u32`) in the `default` column family.
-pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
 /// Returns the name of each database with the oldest and the newest format that this version opens.
 pub fn supported_formats() -> [(&'static str, u32, u32); 2] {
@@ -87,23 +84,10 @@ impl Formats {
     pub(crate) fn required(&self) -> u32 {
         self.steps.iter().rfind(|step| !step.passes.is_empty()).map_or(self.oldest, |step| step.format)
     }
+}
 
-    /// Refuses a format that this version can neither read nor migrate.
-    pub(crate) fn check(&self, dir: &Path, found: u32) -> Result<(), StorageError> {
-        if found < self.oldest {
-            Err(self.too_old(dir))
-        } else if found > self.newest() {
-            Err(self.too_new(dir, format!("format {found}")))
-        } else {
-            Ok(())
-        }
-    }
-
-    pub(crate) fn too_old(&self, dir: &Path) -> StorageError {
-        StorageError::OlderFormat { dir: dir.to_path_buf(), known: self.oldest }
-    }
-
-    pub(crate) fn too_new(&self, dir: &Path, found: String) -> StorageError {
-        StorageError::NewerFormat { dir: dir.to_path_buf(), found, known: self.newest() }
+impl From<&Formats> for FormatRange {
+    fn from(formats: &Formats) -> FormatRange {
+        FormatRange { oldest: formats.oldest, required: formats.required(), newest: formats.newest() }
     }
 }

@@ -1,12 +1,16 @@
 //! One RocksDB instance: opened with its checks, its errors turned into ours.
 
+pub(crate) mod format;
+pub(crate) mod merges;
+
 use crate::error::StorageError;
+use crate::families::Family;
 use crate::files::bytes_under;
 use crate::floors::Floors;
-use crate::formats::{FORMAT_KEY, Formats};
-use crate::merges::{self, MergeLimits};
-use crate::options::{self, Family, Role};
+use crate::options::{self, Role};
 use crate::torn::{self, TornEnd};
+use format::{FORMAT_KEY, FormatRange};
+use merges::MergeLimits;
 use rocksdb::{
     Cache, ColumnFamily, DB, DBPinnableSlice, DBRawIterator, ReadOptions, WriteBatch, WriteOptions,
 };
@@ -36,8 +40,9 @@ impl Instance {
         dir: &Path,
         role: Role,
         families: &[Family],
-        formats: &Formats,
+        formats: impl Into<FormatRange>,
     ) -> Result<(), StorageError> {
+        let formats = formats.into();
         if !dir.join("CURRENT").exists() {
             return Ok(());
         }
@@ -55,9 +60,10 @@ impl Instance {
         dir: &Path,
         role: Role,
         families: &[Family],
-        formats: &Formats,
+        formats: impl Into<FormatRange>,
         cache: &Cache,
     ) -> Result<Instance, StorageError> {
+        let formats = formats.into();
         fs::create_dir_all(dir).map_err(|error| StorageError::from_io(&error, dir))?;
         if !dir.join("CURRENT").exists() {
             refuse_headless_data(dir, role)?;
@@ -96,7 +102,7 @@ impl Instance {
             formats.check(dir, found)?;
         } else {
             let mut batch = WriteBatch::new();
-            batch.put(FORMAT_KEY, formats.required().to_be_bytes());
+            batch.put(FORMAT_KEY, formats.required.to_be_bytes());
             instance.write(batch, true)?;
         }
         Ok(instance)
@@ -271,7 +277,7 @@ fn refuse_unknown_families(
     dir: &Path,
     role: Role,
     families: &[Family],
-    formats: &Formats,
+    formats: FormatRange,
 ) -> Result<(), StorageError> {
     let found = DB::list_cf(&options::database(role), dir)
         .map_err(|error| StorageError::from_rocksdb(&error, dir, role.next_step()))?;

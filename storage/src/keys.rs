@@ -4,9 +4,8 @@
 //! terminator `00 00` sorts below every continuation: state keys keep their order, and the versions of one key lie
 //! together, newest first.
 
-use crate::evidence::EvidencePlace;
 use std::ops::Bound;
-use witan_types::{Account, Epoch, GroupId, Height, Key, TxId, ValidatorIndex};
+use witan_types::{Account, Epoch, GroupId, Height, Key, TxId};
 
 const TERMINATOR: [u8; 2] = [0, 0];
 /// Above every version of a key, below every longer key.
@@ -15,7 +14,7 @@ const ESCAPED_ZERO: [u8; 2] = [0, 0xFF];
 const HEIGHT_BYTES: usize = size_of::<Height>();
 const GROUP_BYTES: usize = size_of::<u32>();
 
-fn join(group: GroupId, parts: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn join(group: GroupId, parts: &[&[u8]]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(GROUP_BYTES + parts.iter().map(|part| part.len()).sum::<usize>());
     bytes.extend_from_slice(&group.0.to_be_bytes());
     for part in parts {
@@ -130,25 +129,6 @@ pub(crate) fn records_end(group: GroupId, epoch: Epoch) -> Vec<u8> {
 /// The sequence number inside [`record`]'s encoding.
 pub(crate) fn decode_seq(bytes: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(bytes.get(GROUP_BYTES + size_of::<u64>()..)?.try_into().ok()?))
-}
-
-/// Of a piece of evidence.
-pub(crate) fn evidence(place: &EvidencePlace) -> Vec<u8> {
-    let EvidencePlace { group, epoch, validator, conflict } = place;
-    join(*group, &[&epoch.0.to_be_bytes(), &validator.0.to_be_bytes(), conflict.as_bytes()])
-}
-
-/// The place inside [`evidence`]'s encoding.
-pub(crate) fn decode_evidence(bytes: &[u8]) -> Option<EvidencePlace> {
-    let (group, rest) = bytes.split_first_chunk()?;
-    let (epoch, rest) = rest.split_first_chunk()?;
-    let (validator, conflict) = rest.split_first_chunk()?;
-    Some(EvidencePlace {
-        group: GroupId(u32::from_be_bytes(*group)),
-        epoch: Epoch(u64::from_be_bytes(*epoch)),
-        validator: ValidatorIndex(u16::from_be_bytes(*validator)),
-        conflict: std::str::from_utf8(conflict).ok()?.to_owned(),
-    })
 }
 
 fn escape(key: &Key) -> Vec<u8> {

@@ -21,15 +21,18 @@ pub use install::Installer;
 pub use listing::{Ended, ListPlace, ListRole, ListedTransaction};
 pub use snapshot::LedgerSnapshot;
 
-use crate::database::Trees;
 use crate::error::StorageError;
+use crate::families::{
+    ACCOUNTS, BLOCKS, CHANGES, FAMILIES, HEADERS, HISTORY, OUTCOMES, RECEIPTS, SEALS, STATE, TRANSACTIONS,
+};
 use crate::formats::{
     EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SHARED_LEDGER,
     SNAPSHOT_LEDGER,
 };
 use crate::instance::Instance;
 use crate::keys;
-use crate::options::{FailureHandler, Family, Shape};
+use crate::options::FailureHandler;
+use crate::trees::Trees;
 use lz4_flex::{compress_prepend_size as compress, decompress_size_prepended};
 use rocksdb::WriteBatch;
 use std::borrow::Borrow;
@@ -43,42 +46,6 @@ use witan_types::action::{FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOC
 use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
-pub(crate) const FAMILIES: [Family; 11] = [
-    ("default", Shape::Small),
-    (STATE, Shape::State),
-    (CHANGES, Shape::Sequence),
-    (HISTORY, Shape::Order),
-    (BLOCKS, Shape::Sequence),
-    (RECEIPTS, Shape::Sequence),
-    (TRANSACTIONS, Shape::Lookup),
-    (ACCOUNTS, Shape::Order),
-    (OUTCOMES, Shape::Small),
-    (SEALS, Shape::Small),
-    (HEADERS, Shape::Small),
-];
-
-/// Newest entry of each key or a reference to it, and the undo records of recent blocks' reserved keys.
-pub(crate) const STATE: &str = "state";
-/// By height: what each block changed, as items: a key, and its new entry unless it is gone, or what came to a list. Reserved keys are left out: nobody
-/// reads what a group remembered once.
-pub(crate) const CHANGES: &str = "changes";
-/// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
-/// a live key's latest version remains, and the value is its entry itself.
-pub(crate) const HISTORY: &str = "history";
-/// By height, compressed, without the large values that are among the changes.
-pub(crate) const BLOCKS: &str = "blocks";
-/// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
-pub(crate) const RECEIPTS: &str = "receipts";
-/// By transaction id: height, and which item of the block's receipts is its own.
-pub(crate) const TRANSACTIONS: &str = "transactions";
-/// By account and inverted height: which items of the block's receipts concern the account.
-pub(crate) const ACCOUNTS: &str = "accounts";
-/// By height.
-pub(crate) const OUTCOMES: &str = "outcomes";
-/// By height.
-pub(crate) const SEALS: &str = "seals";
-/// By height.
-pub(crate) const HEADERS: &str = "headers";
 /// Prefix of the height of a group's newest block, in the default family.
 const TIP: &[u8] = b"tip";
 /// Prefix of the height of a group's newest sealed block, in the default family.

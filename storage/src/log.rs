@@ -4,9 +4,9 @@ mod floors;
 
 use crate::error::StorageError;
 use crate::evidence::{self, EVIDENCE, EvidencePlace, StoredEvidence};
+use crate::families::{Family, Shape};
 use crate::instance::Instance;
 use crate::keys;
-use crate::options::{Family, Shape};
 use floors::Floors;
 use rocksdb::WriteBatch;
 use std::fmt;

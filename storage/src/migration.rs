@@ -7,8 +7,9 @@
 mod tests;
 
 use crate::error::StorageError;
-use crate::formats::{FORMAT_KEY, Formats, Pass, Step};
+use crate::formats::{Formats, Pass, Step};
 use crate::instance::Instance;
+use crate::instance::format::FORMAT_KEY;
 use borsh::{BorshDeserialize, BorshSerialize};
 use rocksdb::WriteBatch;
 use std::time::{Duration, Instant};

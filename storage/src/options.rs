@@ -3,6 +3,7 @@
 //! cache, in pieces, so that they take hardly more as it grows.
 
 use crate::error::StorageError;
+use crate::families::{Family, HISTORY, Shape};
 use crate::floors::Floors;
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompactionStyle,
@@ -118,23 +119,6 @@ pub fn start_background_threads() {
     }
 }
 
-/// What a column family holds, as far as it matters for tuning.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shape {
-    /// Written and read in order, and deleted soon.
-    Log,
-    /// Looked up by whole key for every block; as much as there is now.
-    State,
-    /// Looked up by whole key.
-    Lookup,
-    /// Small values, read from a key on.
-    Order,
-    /// Large values that come in the order of their keys, compressed already.
-    Sequence,
-    /// A little.
-    Small,
-}
-
 /// The settings of universal compaction that apply while the disk has room.
 #[derive(Clone, Copy)]
 pub(crate) struct Merging {
@@ -172,9 +156,6 @@ impl Shape {
         matches!(self, Shape::Lookup | Shape::Order | Shape::Sequence)
     }
 }
-
-/// One column family: its name and what it holds.
-pub(crate) type Family = (&'static str, Shape);
 
 /// The two instances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -247,7 +228,7 @@ pub(crate) fn families(
         let mut options = family(*shape, cache);
         options.set_disable_auto_compactions(holds_merges);
         // Pruning copies values here, and later steps replace many of them. Blob files return that space a few at a time.
-        if *name == crate::ledger::HISTORY {
+        if *name == HISTORY {
             keep_values_apart(&mut options, cache);
         }
         floors.add_filter(name, &mut options);

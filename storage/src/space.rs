@@ -6,9 +6,13 @@
 mod blobs;
 mod live;
 
+use crate::database::LedgerDb;
 use crate::error::StorageError;
-use crate::options::Shape;
-use crate::{LedgerDb, Storage, ledger, log, merges};
+use crate::families;
+use crate::families::Shape;
+use crate::instance::merges;
+use crate::log;
+use crate::storage::Storage;
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 use std::fs;
 
@@ -47,7 +51,7 @@ impl LedgerDb {
 
     /// The bytes of the table and blob files. Reading it does no I/O.
     pub fn file_bytes(&self) -> u64 {
-        ledger::FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum()
+        families::FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum()
     }
 
     /// The free bytes of the ledger's disk beyond `min_free_bytes`.
@@ -65,7 +69,7 @@ impl LedgerDb {
     /// # Errors
     /// If the disk fails.
     pub fn limit_compactions(&self, room: u64) -> Result<(), StorageError> {
-        merges::limit(&self.instance, &ledger::FAMILIES, room)
+        merges::limit(&self.instance, &families::FAMILIES, room)
     }
 
     /// Like [`LedgerDb::reclaim`], but a part that is left is an error.
@@ -92,7 +96,7 @@ impl LedgerDb {
     }
 
     fn reclaim_within(&self, room: Room<'_>) -> Result<bool, StorageError> {
-        let (db, mut left) = (self.instance.db(), ledger::FAMILIES.to_vec());
+        let (db, mut left) = (self.instance.db(), families::FAMILIES.to_vec());
         // This frees the write-ahead log, and lets the estimates see all data.
         for (name, _) in &left {
             db.flush_cf(self.instance.family(name)).map_err(|error| self.instance.error(&error))?;

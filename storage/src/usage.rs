@@ -2,12 +2,14 @@
 
 use crate::database::LedgerDb;
 use crate::error::StorageError;
-use crate::files::bytes_under;
-use crate::ledger::{
+use crate::families::{
     ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, OUTCOMES, RECEIPTS, SEALS, STATE, TRANSACTIONS,
 };
+use crate::files::bytes_under;
+use crate::keys;
 use crate::options::MIN_APART_BYTES;
-use crate::{keys, pages, restore};
+use crate::pages;
+use crate::switch;
 use std::collections::BTreeMap;
 use witan_ledger::Store as _;
 use witan_types::GroupId;
@@ -80,7 +82,7 @@ impl LedgerDb {
         kinds.push(("tree", groups.iter().map(tree).collect()));
         Ok(Usage {
             kinds,
-            replaced: bytes_under(&self.dir().join(restore::REPLACED)),
+            replaced: bytes_under(&self.dir().join(switch::REPLACED)),
             total: bytes_under(self.dir()),
         })
     }

@@ -1,4 +1,4 @@
-//! The modules of the node and replica crates depend only on lower layers.
+//! The modules of the larger crates depend only on lower layers.
 
 use super::{none, sources};
 
@@ -57,6 +57,63 @@ const REPLICA_LAYERS: &[&str] = &[
     "attack",
 ];
 
+/// The top-level modules of `ledger/src`, lowest first. Those from `configuration` on gather public types, so none of the
+/// layers may use them.
+const LEDGER_LAYERS: &[&str] = &[
+    "model",
+    "tree",
+    "store",
+    "tables",
+    "execute",
+    "ledger",
+    "cost",
+    "mempool",
+    "portable",
+    "snapshot",
+    "export",
+    "memory_store",
+    "absence",
+    "configuration",
+    "expiry",
+    "moves",
+    "records",
+    "shards",
+    "two_phase",
+];
+
+/// The top-level modules of `storage/src`, lowest first.
+const STORAGE_LAYERS: &[&str] = &[
+    "error",
+    "files",
+    "extents",
+    "keys",
+    "families",
+    "floors",
+    "options",
+    "torn",
+    "instance",
+    "formats",
+    "migration",
+    "marker",
+    "original",
+    "pending_file",
+    "scratch",
+    "snapshot_file",
+    "switch",
+    "pages",
+    "trees",
+    "evidence",
+    "log",
+    "ledger",
+    "database",
+    "storage",
+    "restore",
+    "dry_run",
+    "engine_stats",
+    "usage",
+    "space",
+];
+
 #[test]
 fn node_modules_use_only_lower_layers() {
     check_layers("node/src/", NODE_LAYERS);
@@ -65,6 +122,16 @@ fn node_modules_use_only_lower_layers() {
 #[test]
 fn replica_modules_use_only_lower_layers() {
     check_layers("replica/src/", REPLICA_LAYERS);
+}
+
+#[test]
+fn ledger_modules_use_only_lower_layers() {
+    check_layers("ledger/src/", LEDGER_LAYERS);
+}
+
+#[test]
+fn storage_modules_use_only_lower_layers() {
+    check_layers("storage/src/", STORAGE_LAYERS);
 }
 
 fn check_layers(folder: &str, layers: &[&str]) {
@@ -81,13 +148,14 @@ fn check_layers(folder: &str, layers: &[&str]) {
             continue;
         };
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        for rest in code.split("crate::").skip(1) {
+        let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+        for rest in lines.flat_map(|line| line.split("crate::").skip(1)) {
             let used = rest
                 .split(|character: char| !character.is_alphanumeric() && character != '_')
                 .next()
                 .unwrap();
-            // `crate::{a, b}` would hide its modules from this test.
-            if used.is_empty() || rank(used).is_some_and(|used| used > own) {
+            // A re-export of `lib.rs`, or `crate::{a, b}`, would hide the module from this test.
+            if rank(used).is_none_or(|used| used > own) {
                 found.push(format!("{path} may not use crate::{used}"));
             }
         }

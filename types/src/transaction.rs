@@ -333,13 +333,19 @@ impl Transaction {
 
     /// The oldest protocol version that has all its checks and ops.
     pub fn protocol(&self) -> u32 {
-        let has_new_op =
-            |op: &Op| matches!(op, Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. });
-        let has_new_check = |check: &Check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. });
-        if self.ops.iter().any(has_new_op) || self.checks.iter().any(has_new_check) {
-            return LEASES_PROTOCOL;
-        }
-        self.action().map_or(FIRST_PROTOCOL, crate::Action::protocol)
+        // No wildcards: a new op or check must not compile without a version.
+        let of_op = |op: &Op| match op {
+            Op::Put { .. } | Op::Delete { .. } | Op::Append { .. } | Op::Add { .. } => FIRST_PROTOCOL,
+            Op::Transfer { .. } | Op::Get { .. } | Op::Approve { .. } => FIRST_PROTOCOL,
+            Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. } => LEASES_PROTOCOL,
+        };
+        let of_check = |check: &Check| match check {
+            Check::Absent { .. } | Check::Exists { .. } | Check::Value { .. } => FIRST_PROTOCOL,
+            Check::Version { .. } | Check::Balance { .. } => FIRST_PROTOCOL,
+            Check::AtLeast { .. } | Check::AtMost { .. } => LEASES_PROTOCOL,
+        };
+        let of_action = self.action().map_or(FIRST_PROTOCOL, crate::Action::protocol);
+        self.ops.iter().map(of_op).chain(self.checks.iter().map(of_check)).fold(of_action, u32::max)
     }
 
     /// Judges everything but signature, chain and time: size, counts, lengths, and who may write which key.

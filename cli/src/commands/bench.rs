@@ -6,7 +6,7 @@ mod rate;
 mod workload;
 
 use crate::commands::testnet::{interrupted, with_bad_lines};
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

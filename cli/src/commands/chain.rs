@@ -10,10 +10,10 @@ mod recover;
 mod spares;
 
 use crate::commands::contact::Contact;
+use crate::commands::document::write_document;
 use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::state::write_document;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

@@ -6,7 +6,7 @@ mod order;
 
 use crate::commands::contact::Contact;
 use crate::commands::remote::{with_encoding, write_readable};
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use feed::Feed;

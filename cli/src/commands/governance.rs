@@ -1,18 +1,17 @@
 //! The steps that every governance command shares: print the plan, approve it, and wait until it is in force.
 
 pub(super) mod approvals;
-mod nodes;
 mod plan;
 mod progress;
 mod reports;
 
 pub(super) use approvals::signers;
-pub(super) use nodes::{Node, Nodes};
 pub(super) use plan::{Plan, describe_action};
 pub(super) use progress::{Goal, Waiting};
 
 use crate::commands::contact::Contact;
-use crate::commands::tx::text;
+use crate::commands::nodes::{Node, Nodes};
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use approvals::Approval;

@@ -18,7 +18,7 @@ mod survey;
 mod table;
 
 use crate::commands::remote::failed;
-use crate::commands::tx::signer;
+use crate::commands::signer;
 use crate::context::Context;
 use crate::error::CliError;
 use dry_run::Preview;

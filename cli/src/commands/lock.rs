@@ -8,7 +8,7 @@ mod supervisor;
 pub(crate) mod watchdog;
 
 use crate::commands::governance;
-use crate::commands::tx::{signer, text};
+use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
 use signals::Signals;

@@ -1,6 +1,6 @@
 //! Talking to a node: the client, and what its errors read like.
 
-use crate::commands::tx::text::encoding;
+use crate::commands::text::encoding;
 use crate::context::Context;
 use crate::error::CliError;
 use witan_rpc::{Client, ClientError, Encoded, Encoding};

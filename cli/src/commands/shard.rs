@@ -6,9 +6,10 @@ mod moves;
 mod rebalance;
 
 use crate::commands::contact::Contact;
-use crate::commands::governance::{Nodes, Options};
+use crate::commands::governance::Options;
+use crate::commands::nodes::Nodes;
 use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

@@ -3,11 +3,12 @@
 mod history;
 
 use crate::commands::contact::Contact;
+use crate::commands::document::write_document;
 use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::tx::signer;
-use crate::commands::tx::text;
+use crate::commands::signer::find_account;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 use witan_proofs::epochs_of;
 use witan_rpc::server::ScanRange;
 use witan_rpc::{At, Order, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
-use witan_types::{Account, Height};
+use witan_types::Height;
 
 const EXAMPLE: &str = "\
 Example:
@@ -194,15 +195,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
 }
 
-/// The account of an address, or of a development account or key file; `option` is what stands before it on the command
-/// line.
-pub(crate) fn find_account(text: &str, option: &str, context: &Context) -> Result<Account, CliError> {
-    if text.starts_with("witan1") {
-        return text.parse().map_err(|error| CliError::Usage(format!("{error}")));
-    }
-    Ok(Account(signer::find_public(text, option, context)?))
-}
-
 fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
     if is_out_of_touch {
         context.output.warn(
@@ -271,16 +263,6 @@ fn table_of(items: &[ScanItem], hex: bool) -> Table {
         table.row([text::show(key, hex), shorten(&value), written_at(*version).to_string()]);
     }
     table
-}
-
-/// Writes a document to a file, whole or not at all.
-pub(crate) fn write_document(path: &Path, document: &serde_json::Value) -> Result<(), CliError> {
-    let text = serde_json::to_string_pretty(document).map_err(CliError::failed)?;
-    let mut part = path.as_os_str().to_owned();
-    part.push(".part");
-    std::fs::write(&part, text + "\n")
-        .and_then(|()| std::fs::rename(&part, path))
-        .map_err(|error| CliError::failed(format!("{}: {error}", path.display())))
 }
 
 /// What a scan found: pages put together, with where it stood in each group.

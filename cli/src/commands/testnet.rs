@@ -195,7 +195,7 @@ async fn add(
     }
     if votes {
         // A network that cannot approve the node must not be left with its files.
-        let nodes = governance::Nodes::of_local(network.clone(), context)?;
+        let nodes = super::nodes::Nodes::of_local(network.clone(), context)?;
         governance::upgrade(
             &nodes,
             witan_types::action::ACTIONS_PROTOCOL,
@@ -213,7 +213,7 @@ async fn add(
     network.wait_answering(std::slice::from_ref(&name), ANSWER_TIMEOUT).await?;
     if votes {
         let identity = validator::local::candidate(&mut network, &name, false).await?;
-        let nodes = governance::Nodes::of_local(network.clone(), context)?;
+        let nodes = super::nodes::Nodes::of_local(network.clone(), context)?;
         let action = validator::addition(&nodes.best(context).await?.view, identity, None);
         governance::enact(&nodes, action, &governance::Options::default(), context).await?;
         network.refresh()?;

@@ -2,7 +2,7 @@
 
 use crate::commands::config::require_home;
 use crate::commands::maintenance::HomeArg;
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table};

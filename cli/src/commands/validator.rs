@@ -4,7 +4,8 @@ mod list;
 pub(super) mod local;
 mod rejoin;
 
-use crate::commands::governance::{self, Nodes, Options};
+use crate::commands::governance::{self, Options};
+use crate::commands::nodes::Nodes;
 use crate::commands::verify;
 use crate::context::Context;
 use crate::error::CliError;

@@ -2,11 +2,11 @@
 
 use super::sizes::{Earlier, loaded_keys, written_key};
 use super::{Cost, EntrySizes, LOAD_BUDGET};
-use crate::channels::{BULK_BYTES, MAX_PREPARES};
-use crate::execute::{MAX_RECEIPT_BYTES, RECEIPT_BYTES};
+use crate::execute::{MAX_RECEIPT_BYTES, PREPARE_BYTES, RECEIPT_BYTES};
 use crate::ledger::Ledger;
+use crate::model::transaction::Place;
 use crate::store::Store;
-use crate::two_phase::{PREPARE_BYTES, Place};
+use crate::tables::channels::{BULK_BYTES, MAX_PREPARES};
 use std::collections::BTreeMap;
 use witan_types::block::MAX_PAYLOAD_BYTES;
 use witan_types::codec::encoded_length;

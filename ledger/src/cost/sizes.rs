@@ -1,11 +1,11 @@
 //! A bounded cache of entry sizes, and the cost estimates made from it.
 
 use super::Cost;
-use crate::execute::{MAX_LOADED_BYTES, MAX_READ_BYTES, READ_BYTES};
+use crate::execute::MAX_LOADED_BYTES;
 use crate::ledger::Ledger;
+use crate::model::transaction::{MAX_READ_BYTES, Place, READ_BYTES};
+use crate::model::value::{Entry, ITEM_OVERHEAD, Value, Version};
 use crate::store::Store;
-use crate::two_phase::Place;
-use crate::value::{Entry, ITEM_OVERHEAD, Value, Version};
 use witan_types::{Check, IdentifiedTransaction, Key, Lookup, Op, Transaction};
 
 /// The most keys in each of the cache's two generations.

@@ -1,7 +1,7 @@
-//! What a block has changed so far, over the state before it.
+//! A block's uncommitted writes, layered over the state before it.
 
 use super::StateView;
-use crate::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
+use crate::model::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::ops::RangeInclusive;
@@ -19,13 +19,13 @@ struct Cell {
 }
 
 impl Cell {
-    /// What it costs to load or copy it, in bytes of memory.
+    /// Its size in memory, which is the cost of loading or copying it.
     fn memory(&self) -> usize {
         self.bytes + self.entry.as_ref().map_or(0, |entry| entry.value.overhead())
     }
 }
 
-/// How to take one step back. Lists are not copied for it: many small appends to a long list stay cheap.
+/// An entry of the undo log. It does not copy lists, so many small appends to a long list stay cheap.
 #[derive(Debug)]
 enum Undo {
     /// Put this cell back, or none.
@@ -47,18 +47,17 @@ impl<'a> Overlay<'a> {
         Overlay { view, cells: BTreeMap::new(), undo: Vec::new(), loaded_bytes: 0 }
     }
 
-    /// Bytes of memory of the keys and entries that the block has loaded from the state before it, or copied for gets: its
-    /// work, that of failed transactions included.
+    /// The memory of the keys and entries that the block has loaded or copied, including for failed transactions.
     pub(super) fn loaded_bytes(&self) -> usize {
         self.loaded_bytes
     }
 
-    /// Of what was loaded so far, no more than this counts from here on.
+    /// Caps the count of the bytes loaded so far.
     pub(super) fn count_at_most(&mut self, bytes: usize) {
         self.loaded_bytes = self.loaded_bytes.min(bytes);
     }
 
-    /// What a get returns.
+    /// Copies an entry for a get.
     pub(super) fn copy(&mut self, key: &Key) -> Option<Entry> {
         let cell = self.cell(key);
         let (copy, bytes) = (cell.entry.clone(), key.0.len() + cell.memory());
@@ -66,7 +65,7 @@ impl<'a> Overlay<'a> {
         copy
     }
 
-    /// What a key holds now.
+    /// A key's current entry.
     pub(crate) fn entry(&mut self, key: &Key) -> Option<&Entry> {
         self.cell(key).entry.as_ref()
     }
@@ -95,13 +94,13 @@ impl<'a> Overlay<'a> {
         self.undo.push(Undo::Replaced(key.clone(), old));
     }
 
-    /// Sets a key for good, with the version that it has.
+    /// Sets a key's entry with its own version, without an undo step.
     pub(crate) fn install(&mut self, key: &Key, entry: Option<Entry>) {
         self.replace(key, entry);
         self.keep();
     }
 
-    /// What a key holds now, without keeping it loaded.
+    /// A key's current entry, without keeping it loaded.
     pub(crate) fn peek(&self, key: &Key) -> Option<Entry> {
         self.cells.get(key).map_or_else(|| self.view.entry(key), |cell| cell.entry.clone())
     }
@@ -249,12 +248,12 @@ impl<'a> Overlay<'a> {
         Ok(())
     }
 
-    /// The transaction that ran stands.
+    /// Keeps the current transaction's writes.
     pub(crate) fn keep(&mut self) {
         self.undo.clear();
     }
 
-    /// The transaction that ran leaves nothing behind.
+    /// Rolls back the current transaction's writes.
     pub(crate) fn undo(&mut self) {
         while let Some(step) = self.undo.pop() {
             match step {

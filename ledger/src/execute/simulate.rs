@@ -1,32 +1,41 @@
-//! What would become of a transaction in the next block: the code that executes blocks, on an overlay that is thrown away.
-//! Each group's part is tried on the newest state of that group, so across groups this is no snapshot.
+//! Dry runs: the code that executes blocks, on an overlay that is thrown away. Each group's part runs on that group's
+//! latest state, so the parts do not form a snapshot.
 
 #[cfg(test)]
 mod tests;
 
-use super::overlay::Overlay;
-use super::{Execution, Executor, MAX_READ_BYTES, Part, StateView, Stop, Stopped, bytes_of, keys};
-use crate::directory::Directory;
-use crate::error::LedgerError;
-use crate::expiry;
-use crate::group_state::GroupState;
-use crate::locks::{BEFORE_CLAIMS, Holder, Mode, Outcome, Request};
-use crate::records::Record;
+use super::block::execute_transaction;
+use super::pending::{PendingBlock, Stopped};
+use super::runner::{Part, Stop};
+use super::state::GroupState;
+use super::two_phase::Prepare;
+use super::view::StateView;
+use crate::model::error::LedgerError;
+use crate::model::messages::two_phase::Refusal;
+use crate::model::records::Record;
+use crate::model::transaction::{MAX_READ_BYTES, Place, groups_of, keys, reads_size};
+use crate::model::value::{AbortReason, Entry, FailureReason, Read, TransactionOutcome, Value};
 use crate::store::Store;
-use crate::two_phase::{CoordinatorRecord, ParticipantRecord, ParticipantStage, Place, Prepare, Refusal};
-use crate::value::{AbortReason, Entry, FailureReason, Read, TransactionOutcome, Value};
+use crate::tables::coordinator::CoordinatorRecord;
+use crate::tables::directory::Directory;
+use crate::tables::expiry::record_of;
+use crate::tables::locks::{BEFORE_CLAIMS, Holder, Mode, Outcome, Request};
+use crate::tables::participant::{ParticipantRecord, ParticipantStage};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::ops::ControlFlow;
-use witan_types::{Genesis, GroupId, Header, Key, Op, Scheme, SignedTransaction, Transaction, TxId, Wire};
+use witan_types::{
+    Genesis, GroupId, Header, Key, Op, Scheme, SignedTransaction, Transaction, TxId, Wire as _,
+};
 
-/// What would become of a transaction's part in one group.
+/// The result of a dry run of a transaction's part in one group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PartOutcome {
     /// It would be applied.
     Applied {
         /// What its gets of this group return, in order.
         reads: Vec<Read>,
-        /// Each key of this group that it changes, ascending, with what it would hold; none if it would be gone.
+        /// The keys of this group that it changes, in ascending order, each with its new entry or `None`.
         writes: Vec<(Key, Option<Entry>)>,
     },
     /// It would fail.
@@ -35,7 +44,7 @@ pub enum PartOutcome {
     Deferred(Stopped),
     /// It has executed before, or is pending: nothing more would happen.
     Repeated,
-    /// Its time has passed.
+    /// It has expired.
     Expired,
     /// It expires later than any transaction may; the latest possible expiry, Unix milliseconds.
     ExpiryTooFar(u64),
@@ -43,25 +52,25 @@ pub enum PartOutcome {
     CheckFailed(u8),
 }
 
-/// A part of a transaction that was tried.
+/// The dry run of one part.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TriedPart {
-    /// What would become of it.
+    /// Its result.
     pub outcome: PartOutcome,
-    /// Its keys that others hold, or claim since they have waited for longer, with one of those: ascending by key.
+    /// Its keys that others lock or claim, in ascending order, each with one such transaction.
     pub locked: Vec<(Key, TxId)>,
 }
 
-/// What would become of a transaction in all its groups.
+/// The result of a dry run in all groups.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Simulated {
-    /// It would end so.
+    /// It would have this outcome.
     Ends(TransactionOutcome),
     /// It would wait for this, in this group.
     Waits(GroupId, Stopped),
     /// It has executed before, or is pending.
     Repeated,
-    /// Its time has passed.
+    /// It has expired.
     Expired,
     /// It expires later than any transaction may; the latest possible expiry, Unix milliseconds.
     ExpiryTooFar(u64),
@@ -76,13 +85,13 @@ impl StateView for Stored<'_> {
     }
 }
 
-/// Tries the part that a transaction has in a group, in a block of this time after `tip`, the newest block that the store
-/// holds. The store must not change meanwhile. The signature is not judged.
+/// Dry-runs a transaction's part in a block of this time after `tip`, the store's latest block. The store must not change
+/// meanwhile. The signature is not verified.
 ///
-/// It costs what the transaction may cost in a block, and one look at each record of a transaction that is under way.
+/// It costs as much as the transaction in a block, plus one read of each open transaction's record.
 ///
 /// # Errors
-/// If a record can't be read: the disk is damaged.
+/// If a record is unreadable, which means that the disk is damaged.
 pub fn try_part(
     store: &dyn Store,
     genesis: &Genesis,
@@ -111,14 +120,14 @@ pub fn try_part_under(
     }
     state.begin_block(tip.height.saturating_add(1), time_ms);
     let locked = blockers(&state, store, id, transaction, time_ms);
-    let place = state.place(transaction);
-    let max_tx_lifetime_ms = state.configuration.parameters().max_tx_lifetime_ms;
+    let place = state.ownership().place(transaction);
+    let max_tx_lifetime_ms = state.configuration().parameters().max_tx_lifetime_ms;
     let early = match place {
         Place::Elsewhere => None,
         Place::Here | Place::Across(_) => {
             let latest_ms = time_ms.saturating_add(max_tx_lifetime_ms);
             let expires_at_ms = transaction.expires_at_ms;
-            if state.coordinator.get(&id).is_some() || store.find_transaction(&id).is_some() {
+            if state.coordinator().get(&id).is_some() || store.find_transaction(&id).is_some() {
                 Some(PartOutcome::Repeated)
             } else if expires_at_ms <= tip.time_ms || expires_at_ms < time_ms {
                 Some(PartOutcome::Expired)
@@ -131,75 +140,70 @@ pub fn try_part_under(
         return Ok(TriedPart { outcome, locked: Vec::new() });
     }
     let view = Stored(store);
-    let executor = Executor {
-        overlay: Overlay::new(&view),
-        state: &mut state,
-        now_ms: time_ms,
-        height: tip.height.saturating_add(1),
-        max_tx_lifetime_ms: genesis.parameters.max_tx_lifetime_ms,
-        index: 0,
-        receipt_bytes: 0,
-        result: Execution::default(),
-    };
+    let block = PendingBlock::new(&view, tip.height.saturating_add(1), time_ms);
     let outcome = match place {
-        Place::Here | Place::Across(_) => executor.try_own(signed, id),
-        Place::Elsewhere => executor.try_for_another(signed, id),
+        Place::Here | Place::Across(_) => try_as_coordinator(&mut state, block, signed, id),
+        Place::Elsewhere => try_as_participant(&mut state, block, signed, id),
     };
     Ok(TriedPart { outcome, locked })
 }
 
-impl Executor<'_> {
-    /// As the group that takes the transaction in.
-    fn try_own(mut self, signed: &SignedTransaction, id: TxId) -> PartOutcome {
-        self.execute(signed, id);
-        if let Some((_, stopped)) = self.result.deferred.pop() {
-            return PartOutcome::Deferred(stopped);
-        }
-        match self.result.receipts.pop().map(|receipt| receipt.outcome) {
-            Some(TransactionOutcome::Applied { reads }) => {
-                PartOutcome::Applied { reads, writes: self.overlay.into_changes() }
-            }
-            Some(
-                TransactionOutcome::Failed { reason }
-                | TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) },
-            ) => PartOutcome::Failed(reason),
-            Some(TransactionOutcome::CheckFailed { check, .. }) => PartOutcome::CheckFailed(check),
-            // It was locked and tried, and the others are asked: what follows is what a commit does.
-            Some(TransactionOutcome::Aborted { .. }) | None => self.commit_tried(&signed.transaction),
-        }
+fn try_as_coordinator(
+    state: &mut GroupState,
+    mut block: PendingBlock<'_>,
+    signed: &SignedTransaction,
+    id: TxId,
+) -> PartOutcome {
+    execute_transaction(state, &mut block, signed, id);
+    if let Some((_, stopped)) = block.result().deferred.last() {
+        return PartOutcome::Deferred(stopped.clone());
     }
-
-    /// As a group that another one asks.
-    fn try_for_another(mut self, signed: &SignedTransaction, id: TxId) -> PartOutcome {
-        let Some(source) = super::groups_of(&signed.transaction, |key| self.state.slots.owner(key)).next()
-        else {
-            return PartOutcome::Failed(FailureReason::ForbiddenKey);
-        };
-        let (since_ms, transaction) = (self.now_ms, signed.clone());
-        let prepare = Prepare { attempt: 1, since_ms, transaction, is_signed: true };
-        match self.prepare(source, id, &prepare) {
-            Ok(_) => self.commit_tried(&signed.transaction),
-            Err(Refusal::Failed(reason)) => PartOutcome::Failed(reason),
-            Err(Refusal::CheckFailed(check)) => PartOutcome::CheckFailed(check),
-            Err(Refusal::Conflict) => {
-                let key = keys(&signed.transaction).find(|key| self.state.owns(key));
-                PartOutcome::Deferred(key.map_or(Stopped::Room, |key| Stopped::Lock(key.into_owned())))
-            }
-            Err(Refusal::Full) => PartOutcome::Deferred(Stopped::Room),
+    match block.result().receipts.last().map(|receipt| receipt.outcome.clone()) {
+        Some(TransactionOutcome::Applied { reads }) => {
+            PartOutcome::Applied { reads, writes: block.finish().changes }
         }
-    }
-
-    fn commit_tried(mut self, transaction: &Transaction) -> PartOutcome {
-        match self.run_ops(transaction, Part::Mine, MAX_READ_BYTES) {
-            Ok(reads) => PartOutcome::Applied { reads, writes: self.overlay.into_changes() },
-            Err(Stop::Failed(reason)) => PartOutcome::Failed(reason),
-            Err(Stop::Deferred) => PartOutcome::Deferred(Stopped::Full),
-        }
+        Some(
+            TransactionOutcome::Failed { reason }
+            | TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) },
+        ) => PartOutcome::Failed(reason),
+        Some(TransactionOutcome::CheckFailed { check, .. }) => PartOutcome::CheckFailed(check),
+        // Its part is prepared, so a commit would follow.
+        Some(TransactionOutcome::Aborted { .. }) | None => try_commit(state, block, &signed.transaction),
     }
 }
 
-/// The state of a group as its records tell it, without the transactions under way that share no key with this one:
-/// those neither stop nor change it.
+fn try_as_participant(
+    state: &mut GroupState,
+    mut block: PendingBlock<'_>,
+    signed: &SignedTransaction,
+    id: TxId,
+) -> PartOutcome {
+    let Some(source) = state.ownership().coordinator(&signed.transaction) else {
+        return PartOutcome::Failed(FailureReason::ForbiddenKey);
+    };
+    let prepare =
+        Prepare { attempt: 1, since_ms: block.now_ms, transaction: signed.clone(), is_signed: true };
+    match state.two_phase(&mut block).prepare(source, id, &prepare) {
+        Ok(_) => try_commit(state, block, &signed.transaction),
+        Err(Refusal::Failed(reason)) => PartOutcome::Failed(reason),
+        Err(Refusal::CheckFailed(check)) => PartOutcome::CheckFailed(check),
+        Err(Refusal::Conflict) => {
+            let key = keys(&signed.transaction).find(|key| state.ownership().owns(key));
+            PartOutcome::Deferred(key.map_or(Stopped::Room, |key| Stopped::Lock(key.into_owned())))
+        }
+        Err(Refusal::Full) => PartOutcome::Deferred(Stopped::Room),
+    }
+}
+
+fn try_commit(state: &mut GroupState, mut block: PendingBlock<'_>, transaction: &Transaction) -> PartOutcome {
+    match state.runner(&mut block).run_ops(transaction, Part::Owned, MAX_READ_BYTES) {
+        Ok(reads) => PartOutcome::Applied { reads, writes: block.finish().changes },
+        Err(Stop::Failed(reason)) => PartOutcome::Failed(reason),
+        Err(Stop::Deferred) => PartOutcome::Deferred(Stopped::Full),
+    }
+}
+
+/// Restores a group's state, without the open transactions that share no key with this one and so cannot affect it.
 fn restore(
     store: &dyn Store,
     genesis: &Genesis,
@@ -213,7 +217,7 @@ fn restore(
     while let Some(from) = next.take() {
         store.visit_reserved(&from, &mut |key, entry| {
             match Record::of(&key) {
-                // The last of all: what was said, which nothing here asks for.
+                // The remaining records do not affect a dry run.
                 Some(Record::Sent(..) | Record::Expiry(_)) => return ControlFlow::Break(()),
                 // Execution ignores handoffs, which accumulate for good.
                 Some(Record::Handoff(id)) if id < u32::MAX => next = Some(Record::Handoff(u32::MAX).key()),
@@ -224,14 +228,14 @@ fn restore(
         });
     }
     result?;
-    for key in wanted.iter().map(|key| expiry::record_of(key).key()) {
+    for key in wanted.iter().map(|key| record_of(key).key()) {
         store.entry(&key).map_or(Ok(()), |entry| state.restore(&key, &entry))?;
     }
     state.restored();
     Ok(state)
 }
 
-/// Whether a record may matter. One that can't be read does: whoever restores it says so.
+/// Whether a record may matter. An unreadable one does, so that restoring it reports the error.
 fn concerns(record: Record, entry: &Entry, id: TxId, wanted: &BTreeSet<Key>) -> bool {
     let Value::Record(bytes) = &entry.value else { return false };
     let shares = |other: &SignedTransaction| keys(&other.transaction).any(|key| wanted.contains(&*key));
@@ -248,7 +252,7 @@ fn concerns(record: Record, entry: &Entry, id: TxId, wanted: &BTreeSet<Key>) -> 
     }
 }
 
-/// The keys that others keep the transaction from.
+/// The transaction's keys that others lock or claim.
 fn blockers(
     state: &GroupState,
     store: &dyn Store,
@@ -256,34 +260,35 @@ fn blockers(
     transaction: &Transaction,
     now_ms: u64,
 ) -> Vec<(Key, TxId)> {
-    let since_ms = match state.place(transaction) {
+    let since_ms = match state.ownership().place(transaction) {
         Place::Here => BEFORE_CLAIMS,
-        Place::Across(_) | Place::Elsewhere => state.locks.claimed_since(&id).unwrap_or(now_ms),
+        Place::Across(_) | Place::Elsewhere => state.locks().claimed_since(&id).unwrap_or(now_ms),
     };
     let holder = Holder { id, attempt: 0 };
     let blocked = |(key, mode)| {
         // An expired key shares no lock.
         let is_overdue =
-            state.locks.is_locked(&key) && store.entry(&key).is_some_and(|it| it.has_expired(now_ms));
+            state.locks().is_locked(&key) && store.entry(&key).is_some_and(|it| it.has_expired(now_ms));
         let mode = if is_overdue { Mode::Write } else { mode };
         let modes = BTreeMap::from([(key, mode)]);
         let request = Request { holder, since_ms, expires_at_ms: transaction.expires_at_ms, modes };
-        match state.locks.judge(&request, &|key| store.entry(key).map(|entry| entry.value)) {
+        match state.locks().judge(&request, &|key| store.entry(key).map(|entry| entry.value)) {
             Outcome::Conflict { key, holder } => Some((key, holder.id)),
             Outcome::Granted | Outcome::Impossible { .. } | Outcome::Full => None,
         }
     };
-    state.modes_here(transaction).unwrap_or_default().into_iter().filter_map(blocked).collect()
+    let modes = Part::Owned.modes(transaction, state.ownership(), state.group().planted);
+    modes.unwrap_or_default().into_iter().filter_map(blocked).collect()
 }
 
-/// What would become of a transaction, given each of its groups' parts: the outcome of its coordinator if nothing else happened
-/// meanwhile. `owner` says whose a key is; a part that is missing counts as one that would wait.
+/// Combines the parts' results into the outcome that the coordinator would record. `owner` returns a key's group. A missing
+/// part counts as waiting.
 pub fn put_together(
     transaction: &Transaction,
     owner: impl Fn(&Key) -> GroupId,
     mut parts: BTreeMap<GroupId, PartOutcome>,
 ) -> Simulated {
-    let Some(coordinator) = super::groups_of(transaction, &owner).next() else {
+    let Some(coordinator) = groups_of(transaction, &owner).next() else {
         return Simulated::Ends(TransactionOutcome::Failed { reason: FailureReason::ForbiddenKey });
     };
     let own = match parts.remove(&coordinator) {
@@ -306,7 +311,7 @@ pub fn put_together(
         }
         _ => None,
     };
-    // Whoever only waits is asked again, until the one that fails has said so.
+    // A part that only waits is retried, so a failing part decides the outcome.
     if let Some(aborted) = parts.values().find_map(failed) {
         return aborted;
     }
@@ -318,7 +323,7 @@ pub fn put_together(
             _ => return Simulated::Waits(group, Stopped::Room),
         }
     }
-    if !is_alone && reads.values().map(|reads| bytes_of(reads)).sum::<usize>() > MAX_READ_BYTES {
+    if !is_alone && reads.values().map(|reads| reads_size(reads)).sum::<usize>() > MAX_READ_BYTES {
         return abort(FailureReason::ReadTooLarge);
     }
     let mut reads: BTreeMap<GroupId, _> =

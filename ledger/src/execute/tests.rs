@@ -1,16 +1,17 @@
 mod model;
 
+use super::pending::PendingBlock;
 use super::*;
 use crate::fixtures::WithoutMoves;
 use crate::fixtures::{GENESIS_MS, MapView, account, block_at, genesis, get, put, transaction};
-use crate::value::{Value, Version};
+use crate::value::{Entry, FailureReason, TransactionOutcome, Value, Version};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use witan_types::Check;
-use witan_types::genesis::Parameters;
 use witan_types::transaction::MAX_VALUE_BYTES;
-use witan_types::{Account, Scheme};
+use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, Scheme, Transaction, TxId};
 
 const HEIGHT: u64 = 7;
 
@@ -25,7 +26,7 @@ fn execute_seen(
 ) -> Execution {
     let mut alone = GroupState::first(&genesis(), GroupId(1), Scheme::StandIn);
     let block = block_at(HEIGHT, GENESIS_MS + 1, transactions);
-    execute_block(&WithoutMoves(state), &block, seen, Parameters::default().max_tx_lifetime_ms, &mut alone)
+    execute_block(&WithoutMoves(state), &block, seen, &mut alone)
 }
 
 /// State in which accounts 1 and 2 own 1,000 each, and one key of each type stands.
@@ -138,26 +139,14 @@ fn an_op_on_a_value_of_another_type_fails_but_put_replaces_any() {
     assert_eq!(values_read(replaced), vec![Some(Value::Bytes(b"now".to_vec())); 2]);
 }
 
-/// An executor of a block on [`state`] that has done nothing yet.
-fn executor<'a>(view: &'a dyn StateView, state: &'a mut GroupState) -> Executor<'a> {
-    Executor {
-        overlay: Overlay::new(view),
-        state,
-        now_ms: GENESIS_MS + 1,
-        height: HEIGHT,
-        max_tx_lifetime_ms: Parameters::default().max_tx_lifetime_ms,
-        index: 0,
-        receipt_bytes: 0,
-        result: Execution::default(),
-    }
-}
-
 #[test]
 fn the_locks_are_told_numbers_alone_and_no_list_is_copied_for_an_add() {
     let (view, mut alone) = (state(), GroupState::first(&genesis(), GroupId(1), Scheme::StandIn));
     let adds = transaction(1, vec![], ["bytes", "counter", "list", "none"].map(|to| add(to, 1)).to_vec());
-    let modes = alone.modes_here(&adds).unwrap();
-    let told: Vec<_> = executor(&view, &mut alone).committed(&modes).into_values().collect();
+    let mut block = PendingBlock::new(&view, HEIGHT, GENESIS_MS + 1);
+    let mut runner = alone.runner(&mut block);
+    let modes = runner.owned_modes(&adds).unwrap();
+    let told: Vec<_> = runner.committed(&modes).into_values().collect();
     let nothing = Some(Value::Bytes(vec![]));
     assert_eq!(told, [nothing.clone(), Some(Value::Counter(40)), nothing, None]);
 }
@@ -343,14 +332,14 @@ fn a_list_counts_as_work_for_each_of_its_items() {
 
 #[test]
 fn whatever_was_loaded_before_half_of_a_block_is_left() {
-    let (view, mut alone) = (state(), GroupState::first(&genesis(), GroupId(1), Scheme::StandIn));
-    let mut executor = executor(&view, &mut alone);
-    executor.overlay.put(&key("long"), long_list(), Version(1));
-    while !executor.is_full() {
-        executor.overlay.copy(&key("long"));
+    let view = state();
+    let mut block = PendingBlock::new(&view, HEIGHT, GENESIS_MS + 1);
+    block.overlay.put(&key("long"), long_list(), Version(1));
+    while !block.is_full() {
+        block.overlay.copy(&key("long"));
     }
-    executor.leave_room();
-    assert!(!executor.is_full() && executor.has_spent_share_of_others());
+    block.leave_room();
+    assert!(!block.is_full() && block.is_full_for_prepares());
 }
 
 #[test]

@@ -4,17 +4,19 @@
 //! A transaction can then still be committed at its coordinator and only prepared at a participant. The decision is in the
 //! coordinator's outbox, and the cut applies the participant's part as that shard will.
 
-use crate::channels::{Incoming, Outgoing, Sent};
-use crate::directory::Directory;
-use crate::execute::{Overlay, StateView, keys};
-use crate::group_state::is_closed;
-use crate::moves::{Role, Transfer};
-use crate::records::Record;
-use crate::slots::{SLOTS, slot_of};
+use crate::execute::{Overlay, StateView};
+use crate::model::messages::Message;
+use crate::model::messages::two_phase::{Decision, Route};
+use crate::model::records::Record;
+use crate::model::slots::{SLOTS, slot_of};
+use crate::model::transaction::keys;
+use crate::model::value::{Entry, Value, Version};
 use crate::snapshot::{Position, StateChunk};
+use crate::tables::channels::{Incoming, Outgoing, Sent, is_closed};
+use crate::tables::directory::Directory;
+use crate::tables::moves::{Role, Transfer};
+use crate::tables::participant::{ParticipantRecord, ParticipantStage};
 use crate::tree::{SlotMarker, SlotState};
-use crate::two_phase::{Decision, Message, ParticipantRecord, ParticipantStage, Route};
-use crate::value::{Entry, Value, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;

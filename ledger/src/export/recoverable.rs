@@ -1,11 +1,12 @@
 //! Whether a whole network can be recovered from one snapshot.
 
 use super::{CutError, Survey};
-use crate::configuration::{Authority, Configuration};
-use crate::directory::Directory;
-use crate::records::Record;
+use crate::model::configuration::Configuration;
+use crate::model::records::Record;
+use crate::model::value::{Entry, Value};
 use crate::snapshot::Part;
-use crate::value::{Entry, Value};
+use crate::tables::directory::Directory;
+use crate::tables::recovery::Authority;
 use std::collections::BTreeMap;
 use witan_types::{Genesis, GroupId, Header, Key, Operators, Wire as _};
 

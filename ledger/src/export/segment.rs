@@ -1,9 +1,9 @@
 //! Consecutive sealed blocks of one group with their receipts.
 
 use crate::execute::MAX_RECEIPT_BYTES;
+use crate::model::value::Receipt;
 use crate::snapshot::{Rules, SnapshotError};
 use crate::store::Store;
-use crate::value::Receipt;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

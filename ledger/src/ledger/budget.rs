@@ -1,13 +1,12 @@
 //! The limits on unlisted signers, as replicas need them for admission and proposals.
 
 use super::Ledger;
-use crate::configuration::{Meter, OpenBudget};
-use crate::execute::MAX_READ_BYTES;
+use crate::model::configuration::{Meter, OpenBudget};
+use crate::model::rules::Rule;
+use crate::model::transaction::{MAX_READ_BYTES, Place};
 use crate::store::Store;
-use crate::two_phase::Place;
-use witan_types::action::BUDGET_PROTOCOL;
+use witan_types::Transaction;
 use witan_types::transaction::MAX_VALUE_BYTES;
-use witan_types::{GroupId, Transaction};
 
 /// The rate of [`Meter::Reads`] while signers are restricted and no budget is set.
 const RESTRICTED_READ_BYTES: u64 = 4 << 20;
@@ -15,15 +14,15 @@ const RESTRICTED_READ_BYTES: u64 = 4 << 20;
 impl<S: Store> Ledger<S> {
     /// This shard's open budget after the latest block.
     pub fn open_budget(&self) -> Option<OpenBudget> {
-        self.state.access.budget.filter(|_| self.state.me != GroupId::ROOT)
+        self.state.access().budget().filter(|_| !self.state.group().is_root())
     }
 
     /// The bytes per minute of [`Meter::Reads`]. Without this limit, no transaction is metered.
     pub fn open_read_rate(&self) -> Option<u64> {
         let state = &self.state;
-        let is_restricted = state.access.is_restricted
-            && state.me != GroupId::ROOT
-            && state.epoch.terms.protocol >= BUDGET_PROTOCOL;
+        let is_restricted = state.access().is_restricted()
+            && !state.group().is_root()
+            && state.epochs().has(Rule::MeteredReads);
         self.open_budget().map(|it| it.bytes_per_minute()).or(is_restricted.then_some(RESTRICTED_READ_BYTES))
     }
 
@@ -38,6 +37,9 @@ impl<S: Store> Ledger<S> {
     /// The limit that a transaction counts against, if any.
     pub fn meter(&self, transaction: &Transaction) -> Option<Meter> {
         self.open_read_rate()?;
-        self.state.access.meter(transaction).filter(|it| *it == Meter::Reads || self.open_budget().is_some())
+        self.state
+            .access()
+            .meter(transaction)
+            .filter(|it| *it == Meter::Reads || self.open_budget().is_some())
     }
 }

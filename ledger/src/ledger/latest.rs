@@ -4,9 +4,9 @@ use super::StateTrees;
 use super::seen::SeenSet;
 use super::unflushed::Unflushed;
 use crate::execute::{LedgerView, StateView};
-use crate::slots::SlotSet;
+use crate::model::slots::SlotSet;
+use crate::model::value::Entry;
 use crate::store::Store;
-use crate::value::Entry;
 use std::ops::ControlFlow;
 use witan_types::{Hash, Key};
 

@@ -1,14 +1,13 @@
-//! The state tree with what it needs to prove what the newest heights held.
+//! The state tree with the undo records that allow proofs for the latest heights.
 
-use crate::moves::Tenure;
-use crate::slots::{SLOTS, SlotSet};
+use crate::model::slots::{SLOTS, SlotSet};
+use crate::tables::tenure::Tenure;
 use crate::tree::{Past, Place, SlotMarker, SlotProof, StateProof, Tree, Undo};
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use witan_types::{Hash, Height, Key};
 
-/// For how many of the newest heights proofs can be made. More than a group may have unsealed, so that there is always
-/// a sealed one among them.
+/// The number of latest heights that can be proved. It exceeds a group's unsealed blocks, so one of them is always sealed.
 pub const PROOF_WINDOW: usize = 32;
 
 /// The state tree of the newest height, and what the blocks before replaced in it.
@@ -16,7 +15,7 @@ pub const PROOF_WINDOW: usize = 32;
 struct Kept {
     newest: Height,
     tree: Tree,
-    /// What each of the newest blocks replaced, the oldest first: one fewer than the heights that proofs can be made for.
+    /// The undo record of each recent block, oldest first. There is one fewer than provable heights.
     undone: VecDeque<Undo>,
 }
 
@@ -26,11 +25,10 @@ pub struct StateTrees {
     window: ProofWindow,
 }
 
-/// Makes proofs of what the state held at the newest heights, on any thread. It goes on with the ledger: what it proves is
-/// always about the newest heights. Cloning costs nothing.
+/// Builds state proofs for the latest heights, on any thread. It follows the ledger, and is cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ProofWindow {
-    // Who proves holds it for microseconds, to take what one slot needs; whoever executes, for the time of an update.
+    // A prover holds the lock for microseconds, to copy one slot's path. Execution holds it for a whole update.
     kept: Arc<RwLock<Kept>>,
     // Apart from the tree, so that plain reads do not wait for an update.
     tenure: Arc<RwLock<Option<Arc<Tenure>>>>,
@@ -98,14 +96,14 @@ impl ProofWindow {
         Some(slot.prove(&place.path))
     }
 
-    /// The way from a whole slot of the state after the block at `height` to its root; `None` if that is not kept, or if
-    /// the group does not own the slot.
+    /// The Merkle path from a slot to the state root after the block at `height`, or `None` if that is not kept or the
+    /// group does not own the slot.
     pub fn prove_slot(&self, height: Height, slot: u16) -> Option<SlotProof> {
         let slot = self.read().at(height)?.slot(slot % SLOTS);
         slot.prove_whole()
     }
 
-    /// How many keys a slot held after the block at `height`, counted no further than one above `most`; `None` likewise.
+    /// The number of keys in a slot after the block at `height`, capped at `most + 1`, or `None` as for its path.
     pub fn keys_in(&self, height: Height, slot: u16, most: usize) -> Option<usize> {
         let slot = self.read().at(height)?.slot(slot % SLOTS);
         slot.keys(most)

@@ -1,11 +1,11 @@
 //! Recovery of the state tree and the group's tables when a stored ledger is opened.
 
-use crate::error::LedgerError;
-use crate::group_state::GroupState;
-use crate::slots::SLOTS;
+use crate::execute::GroupState;
+use crate::model::error::LedgerError;
+use crate::model::slots::SLOTS;
+use crate::model::value::Entry;
 use crate::store::Store;
 use crate::tree::{SlotMarker, SlotState, Tree};
-use crate::value::Entry;
 use std::ops::ControlFlow;
 use witan_types::{Hash, Height, Key};
 

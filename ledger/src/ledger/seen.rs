@@ -1,19 +1,18 @@
-//! The ids of executed transactions that have not expired: what keeps one from executing twice.
+//! Replay protection: the IDs of the executed transactions that have not expired.
 
-use crate::error::LedgerError;
+use crate::model::error::LedgerError;
 use crate::store::Store;
 use std::collections::BTreeMap;
 use witan_types::{Header, Lookup, TxId};
 
-/// Ids of transactions that expire within the same span are forgotten together; milliseconds.
+/// The width of an expiry bucket in milliseconds. Its IDs are forgotten together.
 const SPAN_MS: u64 = 4_096;
 
-/// The first half of an id. Two transactions that share it count as one: who goes through 2^64 of them to find two loses the
-/// second, and nobody finds one that shares it with another's.
+/// The first half of an ID. A collision takes 2^64 attempts and costs only the signer's own second transaction. A second
+/// preimage is infeasible.
 type Half = [u8; 16];
 
-/// An id alone does not say when it may be forgotten, its transaction does: so whoever asks says when that expires, and there
-/// is nothing to remember beside the ids. By the span in which they expire, and their table in it.
+/// IDs by expiry bucket and table. Callers supply a transaction's expiry, so the set stores nothing but IDs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSet {
     spans: BTreeMap<(u64, u8), Lookup<Half, ()>>,
@@ -45,13 +44,13 @@ impl SeenSet {
         Ok(seen)
     }
 
-    /// Whether a transaction that expires then is in it. What has expired may be forgotten or not.
+    /// Whether it holds a transaction with this expiry. An expired one may already be forgotten.
     pub(super) fn contains(&self, id: &TxId, expires_at_ms: u64) -> bool {
         self.spans.get(&(span(expires_at_ms), table(id))).is_some_and(|ids| ids.contains(&half(id)))
     }
 
-    /// The same of an id whose expiry is not known.
-    pub(super) fn contains_whenever_it_expires(&self, id: &TxId) -> bool {
+    /// Like [`SeenSet::contains`], for an unknown expiry.
+    pub(super) fn contains_id(&self, id: &TxId) -> bool {
         self.spans.iter().any(|((_, number), ids)| *number == table(id) && ids.contains(&half(id)))
     }
 
@@ -75,8 +74,8 @@ fn span(expires_at_ms: u64) -> u64 {
     expires_at_ms / SPAN_MS
 }
 
-/// One of 16. A table that doubles is there twice for a moment, and holds up execution meanwhile; their shares of the ids differ, so
-/// that they double one after another and memory grows evenly.
+/// One of 16 tables. A resize briefly doubles a table's memory and stalls execution, so their shares of the IDs differ, and
+/// they resize one at a time.
 fn table(id: &TxId) -> u8 {
     id.0.0[0].isqrt()
 }

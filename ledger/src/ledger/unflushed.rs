@@ -1,8 +1,7 @@
-//! Blocks that executed but may not be on disk yet. As a rule they are one or two, and gone before anybody asks: so nothing is indexed
-//! ahead.
+//! Executed blocks that may not be on disk yet. There are usually one or two, so they are indexed only on demand.
 
+use crate::model::value::{Entry, Receipt};
 use crate::store::BlockCommit;
-use crate::value::{Entry, Receipt};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use witan_types::{Height, Key, Lookup, TxId};
@@ -15,7 +14,7 @@ pub(super) struct Unflushed {
 #[derive(Clone, Debug)]
 struct Kept {
     commit: Arc<BlockCommit>,
-    /// Where each transaction's receipt stands, once one was asked for.
+    /// The position of each transaction's receipt, built at the first lookup.
     receipts: OnceLock<Lookup<TxId, usize>>,
 }
 
@@ -33,7 +32,7 @@ impl Unflushed {
         self.blocks.get(&height).map(|kept| &kept.commit)
     }
 
-    /// What these blocks made of a key: `None` if they left it alone, `Some(None)` if they deleted it.
+    /// A key's latest change in these blocks: `None` if there is none, and `Some(None)` for a deletion.
     pub(super) fn entry(&self, key: &Key) -> Option<&Option<Entry>> {
         self.blocks.values().rev().find_map(|Kept { commit, .. }| {
             let at = commit.changes.binary_search_by_key(&key, |(changed, _)| changed).ok()?;
@@ -41,7 +40,7 @@ impl Unflushed {
         })
     }
 
-    /// What these blocks made of the keys from `from` on.
+    /// The latest changes of the keys from `from` on.
     pub(super) fn changes_from(&self, from: &Key) -> BTreeMap<&Key, Option<&Entry>> {
         let changes = self.blocks.values().flat_map(|kept| &kept.commit.changes);
         let mut latest = BTreeMap::new();

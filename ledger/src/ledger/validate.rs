@@ -1,8 +1,7 @@
-//! What a voter asks before it votes for a block: form and time, never state. Signatures are judged before, on any
-//! core.
+//! Validation of a block before the vote: its form and time, never state. Worker threads have verified its signatures.
 
 use super::Ledger;
-use crate::clock::{TimeVerdict, judge_time};
+use crate::model::clock::{TimeVerdict, judge_time};
 use crate::store::Store;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -10,14 +9,14 @@ use witan_types::block::{MAX_ENVELOPES, MAX_PAYLOAD_BYTES};
 use witan_types::codec::encoded_length;
 use witan_types::{Block, Envelope, GroupId, Hash, IdentifiedTransaction, Lookup, Payload, TxId, Wire};
 
-/// The most batches that a block names: each comes with a quorum's signatures, and may have to be looked for.
+/// The most named batches in a block. Each has a certificate, and may have to be fetched.
 pub const MAX_NAMED_BATCHES: usize = 64;
 /// The most messages of other groups that a block holds, unless one envelope alone has more.
 pub const MAX_BLOCK_MESSAGES: usize = 1_024;
-/// The most bytes that the envelopes of a block take: room for the largest one.
+/// The maximum size of a block's envelopes, which fits the largest one.
 pub const MAX_ENVELOPES_BYTES: usize = 768 * 1024;
-/// The most bytes that transactions, those of named batches too, and envelopes take in a block, list lengths included. Leaders put in what the parameters say, which
-/// voters may not have executed yet: they go by what any parameters allow.
+/// The maximum size of a block's transactions, named batches and envelopes. Voters may not have executed the leader's
+/// parameters yet, so they accept what any parameters allow.
 const MAX_TRANSACTIONS_BYTES: u64 = MAX_PAYLOAD_BYTES as u64;
 const _: () = assert!(Envelope::MAX_BYTES <= MAX_ENVELOPES_BYTES);
 
@@ -28,13 +27,13 @@ pub enum Validity {
     Valid,
     /// Never.
     Never,
-    /// Not before the clock here has come closer to its time.
+    /// Not until the local clock is closer to its time.
     NotYet,
 }
 
 impl<S: Store> Ledger<S> {
-    /// Judges a block against its parent's time and the wall clock here, both Unix milliseconds. The height and parent
-    /// are the engine's to judge.
+    /// Validates a block against its parent's time and the local clock, both Unix milliseconds. The engine checks its
+    /// height and parent.
     pub fn validate(&self, block: &Block, parent_time_ms: u64, now_ms: u64) -> Validity {
         self.in_time(block, parent_time_ms, now_ms, || self.is_well_formed(block))
     }
@@ -73,7 +72,7 @@ impl<S: Store> Ledger<S> {
         payload.transactions().all(|known| self.lacks_protocol(&known.transaction).is_none())
     }
 
-    /// What is left to judge of a block that is well made: its place, its size, repetitions and expiry.
+    /// The remaining checks of a well-formed block: its chain and group, size, duplicates and expiries.
     fn fits(&self, block: &Block) -> bool {
         let Block { header, payload } = block;
         let latest_expiry = header.time_ms.saturating_add(self.genesis_parameters.max_tx_lifetime_ms);
@@ -83,7 +82,7 @@ impl<S: Store> Ledger<S> {
             && envelopes_fit(header.group, payload)
             && transactions_bytes(payload).saturating_add(envelopes_bytes(payload)) <= MAX_TRANSACTIONS_BYTES
             && named_fit(header.time_ms..=latest_expiry, payload)
-            && (header.epoch > self.state.epoch.terms.epoch() || self.has_protocol(payload))
+            && (header.epoch > self.state.epochs().terms().epoch() || self.has_protocol(payload))
             && payload
                 .transactions()
                 .all(|known| known.transaction.expires_at_ms <= latest_expiry && is_first(known.id()))
@@ -98,9 +97,8 @@ fn transactions_bytes(payload: &Payload) -> u64 {
     (8 + 5 * payload.batches.len() + sizes) as u64 + named
 }
 
-/// Whether batches that are only named may be in a block: not too many, each once, and if the last of its transactions expires within these
-/// times: not before the block, when whoever held it may have forgotten it, nor later than ids are remembered. That a quorum
-/// holds them is judged before, on any core.
+/// Checks the named batches: their number, duplicates, and that each expires within this range. After an earlier expiry its
+/// holders may have dropped it, and a later one would outlast replay protection. Their certificates are already verified.
 fn named_fit(expiry_ms: RangeInclusive<u64>, payload: &Payload) -> bool {
     let mut digests: BTreeSet<Hash> = BTreeSet::new();
     payload.named().count() <= MAX_NAMED_BATCHES
@@ -113,15 +111,15 @@ fn envelopes_bytes(payload: &Payload) -> u64 {
     payload.envelopes.iter().map(|envelope| encoded_length(envelope) as u64).sum()
 }
 
-/// Whether envelopes are from other groups to this one, carry what their seals cover, and are not too many. That the
-/// seals are a quorum's is judged before, on any core.
+/// Checks that the envelopes are for this group, match their seals, and are within the limits. The seals are already
+/// verified.
 fn envelopes_fit(me: GroupId, payload: &Payload) -> bool {
     let envelopes = &payload.envelopes;
     let messages: usize = envelopes.iter().map(|envelope| envelope.contents.messages.len()).sum();
     let is_for_us = |envelope: &Envelope| {
         envelope.contents.destination == me && envelope.source() != me && envelope.is_consistent()
     };
-    // One alone fits whatever it holds.
+    // A single envelope is exempt from the message limit.
     (envelopes.len() <= 1 || messages <= MAX_BLOCK_MESSAGES)
         && envelopes.len() <= MAX_ENVELOPES
         && envelopes_bytes(payload) <= MAX_ENVELOPES_BYTES as u64

@@ -3,7 +3,7 @@
 //! Slots only leave shards above the mean for shards below it, so adding one shard to n moves about 1/(n+1) of the
 //! weight, as consistent hashing would.
 
-use crate::slots::{SLOTS, SlotMap};
+use crate::model::slots::{SLOTS, SlotMap};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

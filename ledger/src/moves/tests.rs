@@ -10,12 +10,13 @@ mod shards;
 
 use super::*;
 use crate::fixtures::{get, put};
+use crate::records::Record;
 use crate::slots::{SLOTS, slot_of};
 use crate::tree::SlotState;
 use crate::value::Value;
 use crate::{Stopped, fixtures};
 use network::Network;
-use witan_types::{Action, Hash, Key, Op, SlotAssignment};
+use witan_types::{Action, GroupId, Hash, Key, Op, SlotAssignment};
 
 fn append(key: &str) -> Op {
     Op::Append { key: Key::from(key), item: b"x".to_vec() }

@@ -2,11 +2,11 @@
 
 use super::sort::{Scratch, Sorter};
 use super::{Rules, SnapshotError};
-use crate::moves::Markers;
+use crate::model::value::Entry;
 use crate::store::Store;
+use crate::tables::moves::markers::Markers;
 use crate::tree::SlotMarker;
 use crate::tree::chunk::{Position, Subtree};
-use crate::value::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 use witan_types::codec::encoded_length;

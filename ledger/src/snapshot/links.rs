@@ -5,11 +5,12 @@ mod tests;
 
 use super::export::sealed_header;
 use super::{Head, Rules, SnapshotError};
-use crate::configuration::{EpochRecord, ImposedEpoch, RecoveryRecord};
+use crate::model::configuration::EpochRecord;
+use crate::model::records::Record;
+use crate::model::value::Value;
 use crate::portable::EpochLink;
-use crate::records::Record;
 use crate::store::Store;
-use crate::value::Value;
+use crate::tables::recovery::{ImposedEpoch, RecoveryRecord};
 use borsh::io::{Read, Result as IoResult, Write};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::{bounded, encoded_length};

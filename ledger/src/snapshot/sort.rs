@@ -1,8 +1,8 @@
 //! An external radix sort of entries into tree order. Stores keep their entries in key order, which is unrelated.
 
 use super::SnapshotError;
+use crate::model::value::Entry;
 use crate::tree::chunk::{Position, position_of};
-use crate::value::Entry;
 use borsh::BorshDeserialize as _;
 use std::ops::Range;
 use witan_types::Key;

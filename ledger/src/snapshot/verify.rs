@@ -3,7 +3,7 @@
 use super::{
     Head, Part, PastBlock, Position, Rules, SnapshotError, StateChunk, Subtree, always_pinned, pinned_by,
 };
-use crate::value::Receipt;
+use crate::model::value::Receipt;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use witan_types::{BlockId, Hash, Header, Height, SealedHeader};

@@ -2,8 +2,8 @@
 
 use super::hashing::{EMPTY, FOREIGN, fork_hash, leaf_hash, root_hash, slot_hash, top_hash};
 use super::{Place, SlotMarker, path_bit};
-use crate::slots::{SLOT_BITS, SLOTS};
-use crate::value::Entry;
+use crate::model::slots::{SLOT_BITS, SLOTS};
+use crate::model::value::Entry;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::ops::Range;
 use witan_types::codec::bounded;

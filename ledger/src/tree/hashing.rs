@@ -1,4 +1,4 @@
-//! How the nodes of the state tree are hashed: each kind with a tag of its own, so that none can pass for another.
+//! The hashes of the state tree's nodes. Each kind has its own domain tag.
 
 use super::{SlotMarker, SlotState};
 use witan_types::{Hash, sha256, sha256_pair};
@@ -14,17 +14,17 @@ const SLOT: u8 = 2;
 pub(super) const TOP: u8 = 3;
 const ROOT: u8 = 4;
 
-/// Where a walk through a slot's tree gets the hashes of its nodes from.
+/// The source of node hashes for a walk through a slot's tree.
 pub(super) trait Hashing {
     /// The hash of a node.
     type Hash: Copy;
 
     fn known(hash: Hash) -> Self::Hash;
 
-    /// That of a node with this tag and these two in it.
+    /// The hash of a node with this tag and these two children.
     fn pair(&mut self, tag: u8, left: Self::Hash, right: Self::Hash) -> Self::Hash;
 
-    /// What it is, if it is made already.
+    /// The hash, if it is already computed.
     fn ready(hash: Self::Hash) -> Option<Hash>;
 
     fn leaf(&mut self, path: &Hash, entry: &Hash) -> Self::Hash {
@@ -36,7 +36,7 @@ pub(super) trait Hashing {
     }
 }
 
-/// Makes each when it is asked for.
+/// Computes each hash immediately.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AtOnce;
 
@@ -68,7 +68,7 @@ pub(super) fn slot_hash(marker: &SlotMarker, root: &Hash) -> Hash {
     sha256(&[&slot_text(&(*marker, *root))])
 }
 
-/// What the hash of a slot with this marker and root is over.
+/// The preimage of a slot's hash.
 pub(super) fn slot_text((marker, root): &(SlotMarker, Hash)) -> [u8; 38] {
     let mut text = [SLOT; 38];
     text[1..5].copy_from_slice(&marker.incarnation.to_le_bytes());

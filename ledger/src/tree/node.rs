@@ -16,7 +16,7 @@ pub const MAX_PAGE_BYTES: usize = Page::bytes_for(MAX_LEAVES);
 /// Two pages below a fork become one when they hold no more leaves than this.
 const JOINED_LEAVES: usize = MAX_LEAVES / 2;
 
-/// A point of a slot's tree with all below it. A clone shares it until one of both changes it.
+/// A subtree of a slot's tree, copied on write.
 #[derive(Clone, Debug)]
 pub(super) enum Node {
     Page(Arc<ResidentPage>),
@@ -157,14 +157,14 @@ impl Node {
         }
     }
 
-    /// Of a whole slot: `changes` ascend by path, each path once. Each comes out as what stood there before.
+    /// Updates a whole slot. `changes` have distinct, ascending paths, and are left with the previous entries.
     pub(super) fn update(&mut self, changes: &mut [Change]) {
         self.exchange(0, changes);
         self.refresh(&mut AtOnce, 0, changes);
     }
 
-    /// `changes` ascend by path, all below this node, which stands at `depth`, each path once. Each comes out as
-    /// what stood there before. The hashes above them are left to be made again: see [`Node::refresh`].
+    /// Updates this node at `depth`. `changes` have distinct, ascending paths below it, and are left with the previous
+    /// entries. [`Node::refresh`] recomputes the hashes.
     pub(super) fn exchange(&mut self, depth: usize, changes: &mut [Change]) {
         if changes.is_empty() {
             return;
@@ -188,7 +188,7 @@ impl Node {
         }
     }
 
-    /// Makes the hashes above `changes` again, and returns the one at `depth`, where the node stands.
+    /// Recomputes the hashes above `changes`, and returns this node's at `depth`.
     pub(super) fn refresh<H: Hashing>(
         &mut self,
         hashing: &mut H,
@@ -205,7 +205,7 @@ impl Node {
         }
     }
 
-    /// Reads what an update at a path will read. The result stands for it.
+    /// Prefetches what an update at a path will read. The result keeps the reads from being optimized away.
     pub(super) fn read_ahead(&self, path: &Hash) -> u8 {
         match self.page_on(path) {
             (Node::Page(page), depth) => page.read_ahead(path, depth),

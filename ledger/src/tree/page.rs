@@ -61,20 +61,20 @@ impl Page {
         }
     }
 
-    /// `changes` ascend by path, all below the page, each path once. Each comes out as what stood there before. The hashes above them
-    /// are left to be made again: see [`Page::refresh`].
+    /// Applies `changes`, which have distinct, ascending paths below the page, and are left with the previous entries.
+    /// [`Page::refresh`] recomputes the hashes.
     pub(super) fn exchange(&mut self, depth: usize, changes: &mut [Change]) {
         changes.iter_mut().for_each(|change| self.exchange_one(depth, change));
     }
 
-    /// Where a path would stand if all were even.
+    /// A path's expected index, if paths are uniformly distributed.
     fn guess(&self, path: &Hash, depth: usize) -> usize {
         let length = u64::try_from(self.len()).unwrap_or(u64::MAX);
         let share = head(path).checked_shl(depth.try_into().unwrap_or(u32::MAX)).unwrap_or(0) >> 32;
         usize::try_from(share.saturating_mul(length) >> 32).unwrap_or(0).min(self.len())
     }
 
-    /// Reads about what an update at a path will read. The result stands for it.
+    /// Prefetches roughly what an update at a path will read. The result keeps the reads from being optimized away.
     pub(super) fn read_ahead(&self, path: &Hash, depth: usize) -> u8 {
         let at = self.guess(path, depth);
         let leaf = self.leaves.get(at).map_or(0, |leaf| leaf.path.0[0]);
@@ -87,8 +87,8 @@ impl Page {
 
     /// How many leaves are below a path.
     fn find(&self, path: &Hash, depth: usize) -> usize {
-        // Paths are even, so a path's value says about where it is: a walk of a few neighbours, where halving would jump
-        // over the page.
+        // Paths are uniform, so interpolation lands within a few neighbours, where a binary search would jump across the
+        // page.
         let mut at = self.guess(path, depth);
         while at
             .checked_sub(1)
@@ -119,8 +119,8 @@ impl Page {
 
     fn insert(&mut self, at: usize, leaf: Leaf) {
         let before = at.checked_sub(1).and_then(|before| self.leaves.get(before));
-        let from_before = before.map(|other| parting(&leaf.path, &other.path));
-        let from_after = self.leaves.get(at).map(|other| parting(&leaf.path, &other.path));
+        let from_before = before.map(|other| split_depth(&leaf.path, &other.path));
+        let from_after = self.leaves.get(at).map(|other| split_depth(&leaf.path, &other.path));
         let gap = match (from_before, from_after) {
             // Its neighbours were beside each other.
             (Some(before), Some(after)) => {
@@ -159,9 +159,9 @@ impl Page {
 
     /// The gap where the leaves of a span part first, and the depth at which they do, which is `depth` or below. `None`
     /// below two leaves.
-    fn parting(&self, span: &Range<usize>, depth: usize) -> Option<(usize, usize)> {
+    fn split_depth(&self, span: &Range<usize>, depth: usize) -> Option<(usize, usize)> {
         let gaps = self.parts.get(span.start..span.end.checked_sub(1)?)?;
-        // Paths are even, so many leaves nearly always part at once and around the middle.
+        // Paths are uniform, so many leaves nearly always split at once, near the middle.
         let (before, after) = gaps.split_at_checked(gaps.len() / 2)?;
         let outwards = before.iter().rev().zip(after).zip(0..);
         for ((one, other), offset) in outwards {
@@ -179,7 +179,7 @@ impl Page {
 
     /// The hash at `depth` over the leaves of a span, which share their path down to there and have no others beside them.
     fn span_hash<H: Hashing>(&self, hashing: &mut H, span: Range<usize>, depth: usize) -> H::Hash {
-        match self.parting(&span, depth) {
+        match self.split_depth(&span, depth) {
             Some((gap, part)) => {
                 let hash = self.forks.get(gap).copied().unwrap_or_default();
                 self.raise(hashing, H::known(hash), span.start, depth..part)
@@ -194,7 +194,7 @@ impl Page {
         lone.map_or(H::known(EMPTY), |leaf| hashing.leaf(&leaf.path, &leaf.entry))
     }
 
-    /// A hash led up through forks whose other side is empty. `below` is one of the leaves below it.
+    /// Lifts a hash through forks whose other side is empty. `below` is one of its leaves.
     fn raise<H: Hashing>(
         &self,
         hashing: &mut H,
@@ -213,7 +213,8 @@ impl Page {
         hash
     }
 
-    /// Makes the hashes of all forks above `changes` again, which ascend by path and are below the page. Returns that of the page at `depth`.
+    /// Recomputes the forks above `changes`, which are below the page and ascend by path. Returns the page's hash at
+    /// `depth`.
     pub(super) fn refresh<H: Hashing>(
         &mut self,
         hashing: &mut H,
@@ -230,7 +231,7 @@ impl Page {
         depth: usize,
         changes: &[Change],
     ) -> H::Hash {
-        let Some((gap, part)) = self.parting(&span, depth) else {
+        let Some((gap, part)) = self.split_depth(&span, depth) else {
             return self.lone_hash(hashing, &span);
         };
         let changes = self.changes_below(changes, span.start, depth..part);
@@ -239,7 +240,7 @@ impl Page {
         }
         let (to_left, to_right) = changes.split_at(middle(changes, part));
         let (left, right, depth_below) = (span.start..gap + 1, gap + 1..span.end, part + 1);
-        // What only has to be read is asked for on the way down, all of it together, before anything is hashed.
+        // Unchanged hashes are loaded on the way down, so that those reads overlap before any hashing.
         let (left, right) = if to_left.is_empty() {
             let left = self.span_hash(hashing, left, depth_below);
             (left, self.refresh_span(hashing, right, depth_below, to_right))
@@ -254,14 +255,13 @@ impl Page {
         self.raise(hashing, hash, span.start, depth..part)
     }
 
-    /// Those of `changes` that go with a leaf through all forks with an empty side at `depths`. What went another way there was
-    /// removed.
+    /// The `changes` that follow a leaf through all one-sided forks at `depths`. Any others were removals.
     fn changes_below<'a>(&self, changes: &'a [Change], leaf: usize, depths: Range<usize>) -> &'a [Change] {
         if depths.is_empty() {
             return changes;
         }
         let path = self.leaves.get(leaf).map(|leaf| leaf.path).unwrap_or_default();
-        let goes_along = |change: &Change| usize::from(parting(&change.place.path, &path)) >= depths.end;
+        let goes_along = |change: &Change| usize::from(split_depth(&change.place.path, &path)) >= depths.end;
         let from = changes.partition_point(|change| !goes_along(change) && change.place.path < path);
         let rest = changes.get(from..).unwrap_or_default();
         rest.get(..rest.partition_point(goes_along)).unwrap_or_default()
@@ -270,7 +270,7 @@ impl Page {
     /// Its two halves below a fork at `depth`; one may be empty.
     pub(super) fn split(mut self, depth: usize) -> (Page, Page) {
         let goes_right = self.leaves.get(0).is_some_and(|leaf| path_bit(&leaf.path, depth));
-        let middle = match self.parting(&(0..self.len()), depth) {
+        let middle = match self.split_depth(&(0..self.len()), depth) {
             Some((gap, part)) if part == depth => gap + 1,
             _ if goes_right => 0,
             _ => self.len(),
@@ -286,7 +286,7 @@ impl Page {
         (self, right)
     }
 
-    /// The two halves below a fork at `depth` in one. The hash of that fork is left to be made again.
+    /// Joins the two halves below a fork at `depth`. That fork's hash must be recomputed.
     pub(super) fn join(left: &Page, right: &Page, depth: usize) -> Page {
         let mut joined = left.clone();
         if left.len() > 0 && right.len() > 0 {
@@ -307,7 +307,7 @@ impl Page {
         siblings: &mut Vec<Hash>,
     ) -> Option<OtherLeaf> {
         let mut span = 0..self.len();
-        while let Some((gap, part)) = self.parting(&span, depth) {
+        while let Some((gap, part)) = self.split_depth(&span, depth) {
             let shared = self.leaves.get(gap).map(|leaf| leaf.path).unwrap_or_default();
             // Forks with an empty side.
             while depth < part {
@@ -343,7 +343,7 @@ fn is_below(one: &Hash, other: &Hash) -> bool {
 }
 
 /// The depth at which two different paths part.
-fn parting(one: &Hash, other: &Hash) -> u8 {
+fn split_depth(one: &Hash, other: &Hash) -> u8 {
     let bytes = one.0.iter().zip(&other.0).map(|(one, other)| one ^ other);
     let parted = (0_u8..).zip(bytes).find(|(_, differs)| *differs != 0);
     parted.map_or(u8::MAX, |(byte, differs)| {

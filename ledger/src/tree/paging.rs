@@ -1,4 +1,4 @@
-//! Pages that leave memory. What stays of one is what the forks above it need: its hash, and how many leaves it holds.
+//! Paged-out pages. Only a page's hash and leaf count stay in memory, which the forks above it need.
 
 use super::checkpoint::TreeCheckpoint;
 use super::hashing::AtOnce;
@@ -11,11 +11,11 @@ use witan_types::Hash;
 /// Storage for the pages that are not in memory. Without a checkpoint they need not outlive the process, because the tree
 /// is then rebuilt at startup. Like a [`Store`](crate::Store), it ends the process cleanly if its disk fails.
 pub trait PageStore: Debug + Send + Sync {
-    /// Keeps a page of at most [`MAX_PAGE_BYTES`](super::MAX_PAGE_BYTES).
+    /// Stores a page of at most [`MAX_PAGE_BYTES`](super::MAX_PAGE_BYTES).
     fn put(&self, page: &[u8]) -> PageId;
-    /// Fills `page`, which is as long as what was put, with exactly that.
+    /// Reads a stored page into `page`, which has its exact length.
     fn get(&self, id: PageId, page: &mut [u8]);
-    /// Nobody will ask for this one again.
+    /// Frees a page.
     fn free(&self, id: PageId);
     /// Hints that these pages, given with their lengths, will be read soon.
     fn prefetch(&self, _pages: Vec<(PageId, usize)>) {}
@@ -25,14 +25,14 @@ pub trait PageStore: Debug + Send + Sync {
     }
 }
 
-/// What a [`PageStore`] knows a page by. It means nothing to anyone else.
+/// A [`PageStore`]'s opaque handle of a page.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PageId(pub [u32; 2]);
 
 /// How much of a tree stays in memory, and where the rest goes. Roots and proofs don't depend on it.
 #[derive(Clone, Debug)]
 pub struct Paging {
-    /// Takes the rest.
+    /// The store of the other pages.
     pub store: Arc<dyn PageStore>,
     /// The most keys in memory between two updates. An update holds the pages that it changes on top.
     pub resident_keys: usize,
@@ -76,7 +76,8 @@ impl Deref for ResidentPage {
     }
 }
 
-/// A page in a store, which keeps it as long as this lives: a proof that is being made still finds what an update has replaced.
+/// A stored page, which is freed when this is dropped. A proof in progress thus still finds a page that an update has
+/// replaced.
 #[derive(Debug)]
 pub(super) struct StoredPage {
     /// At the depth where the page stands.

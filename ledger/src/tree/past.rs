@@ -1,15 +1,15 @@
-//! What an update replaced, and what a tree held before.
+//! Undo records, and views of a tree before its latest updates.
 
 use super::node::Node;
 use super::{ALL_SLOTS, Change, RESERVED, SlotMarker, SlotProof, StateProof, Tree, index_of};
-use crate::slots::SLOT_BITS;
+use crate::model::slots::SLOT_BITS;
 use std::collections::BTreeMap;
 use witan_types::Hash;
 
-/// What one update replaced.
+/// The undo record of one update.
 #[derive(Debug)]
 pub(crate) struct Undo {
-    /// What stood at each changed place, ascending.
+    /// The previous entry at each changed position, in ascending order.
     pub(super) changes: Vec<Change>,
     pub(super) hashes: Replaced,
     /// The replaced markers, by slot.
@@ -61,11 +61,11 @@ impl Undo {
 /// A tree as it was before its newest updates.
 pub(crate) struct Past<'a> {
     tree: &'a Tree,
-    /// Of the updates that it was before, the oldest first.
+    /// The undo records of the later updates, oldest first.
     undone: Vec<&'a Undo>,
 }
 
-/// One slot of a past tree, apart from the tree, which may go on changing.
+/// One slot of a past tree, detached from the live tree.
 pub(crate) struct PastSlot {
     /// `None` if the group does not own it, or for the reserved keys.
     marker: Option<SlotMarker>,
@@ -73,7 +73,7 @@ pub(crate) struct PastSlot {
     siblings: Vec<Hash>,
     /// As it is now.
     root: Node,
-    /// What makes of it what it was, ascending by path.
+    /// The changes that restore its past state, by ascending path.
     back: BTreeMap<Hash, Change>,
 }
 
@@ -117,7 +117,7 @@ impl PastSlot {
         StateProof { marker, slot_siblings, siblings, other }
     }
 
-    /// The way from it to the root; `None` if the group does not own it.
+    /// Its Merkle path to the root, or `None` if the group does not own it.
     pub(crate) fn prove_whole(self) -> Option<SlotProof> {
         self.marker.map(|marker| SlotProof { marker, siblings: self.siblings })
     }

@@ -1,7 +1,7 @@
-//! Lists whose memory comes in pieces of one size.
+//! Lists that allocate fixed-size blocks.
 //!
-//! The pages of a tree grow and shrink all the time. If each list stood in one piece of memory as long as itself, what one gives back
-//! would seldom fit another, and a fifth of a tree's memory would lie unused.
+//! Pages grow and shrink constantly. With one exact allocation per list, freed memory would seldom fit another list, and
+//! fragmentation would waste a fifth of a tree's memory.
 
 use std::mem;
 
@@ -10,7 +10,7 @@ const PIECE: usize = 8;
 
 #[derive(Clone, Debug)]
 pub(super) struct Pieces<T> {
-    /// What stands in the last one after the end means nothing.
+    /// The last block's items beyond the length are unused.
     pieces: Vec<Box<[T; PIECE]>>,
     len: usize,
 }

@@ -2,7 +2,7 @@
 
 use super::hashing::{EMPTY, fork_hash, leaf_hash, root_hash, slot_hash, top_hash};
 use super::{Place, SlotMarker, path_bit};
-use crate::slots::SLOT_BITS;
+use crate::model::slots::SLOT_BITS;
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::{Hash, Key, Wire};

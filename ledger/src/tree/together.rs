@@ -1,13 +1,13 @@
-//! Many hashes of the tree made together, which takes a fraction of the time where the processor has no instructions for SHA-256
+//! Batched hashing of tree nodes, which is several times faster on a CPU without SHA-256 instructions
 //! ([`witan_types::sha256_pairs`]).
 //!
-//! A node's hash needs those below it, but what stands in different slots does not wait for each other. So the tree is walked twice,
-//! the same way: the first walk notes which hashes are [`Wanted`], and the second finds them [`Made`].
+//! A node's hash depends on its children, but different slots are independent. The tree is therefore walked twice in the
+//! same order: the first walk collects the [`Wanted`] hashes, and the second reads them from [`Made`].
 
 use super::hashing::Hashing;
 use witan_types::{Hash, sha256_pairs};
 
-/// About how many hashes are above a change in its slot, those beside its way included.
+/// The approximate number of hashes above a change in its slot, including siblings.
 const HASHES_A_CHANGE: usize = 10;
 
 /// The hashes that a walk asks for, in its order.
@@ -71,7 +71,7 @@ impl Wanted {
         Wanted { pairs: Vec::with_capacity(changes.saturating_mul(HASHES_A_CHANGE)), waves: Vec::new() }
     }
 
-    /// Makes them.
+    /// Computes them.
     pub(super) fn make(self) -> Made {
         let mut made = vec![Hash::ZERO; self.pairs.len()];
         for wave in self.waves {

@@ -1,8 +1,8 @@
-//! Proofs about all that a slot holds against a state root.
+//! Proofs of a slot's whole contents against a state root.
 
 use super::hashing::{root_hash, slot_hash, top_hash};
 use super::{Change, Node, Place, SlotMarker, Tree};
-use crate::slots::{SLOT_BITS, SLOTS};
+use crate::model::slots::{SLOT_BITS, SLOTS};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::{Hash, Key, Wire};
@@ -10,8 +10,8 @@ use witan_types::{Hash, Key, Wire};
 /// The levels between a slot and the state root.
 const LEVELS: usize = SLOT_BITS + 1;
 
-/// The way from a whole slot to a state root. The slot's own tree is not in it: who checks makes it from the entries, so
-/// that none can be left out or added.
+/// The Merkle path from a slot to a state root. The verifier rebuilds the slot's own tree from the entries, so none can be
+/// omitted or added.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SlotProof {
     /// The slot's marker.
@@ -53,7 +53,7 @@ impl SlotProof {
 }
 
 impl Tree {
-    /// The way from a whole slot to the root; `None` if the group does not own the slot.
+    /// A slot's Merkle path to the root, or `None` if the group does not own it.
     pub fn prove_slot(&self, slot: u16) -> Option<SlotProof> {
         self.now().slot(slot % SLOTS).prove_whole()
     }

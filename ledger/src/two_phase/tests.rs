@@ -15,11 +15,12 @@ use crate::ledger::{Executed, Ledger};
 use crate::memory_store::MemoryStore;
 use crate::slots::SlotMap;
 use crate::value::{AbortReason, FailureReason, Receipt, TransactionOutcome, Value};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_types::genesis::GenesisGroup;
 use witan_types::{
-    Check, EngineKind, Envelope, Genesis, Op, Payload, QuorumSignatures, Scheme, Seal, SecretKey,
-    SignedTransaction, Transaction,
+    Check, EngineKind, Envelope, Genesis, GroupId, Key, Op, Payload, QuorumSignatures, Scheme, Seal,
+    SecretKey, SignedTransaction, Transaction,
 };
 
 /// Three user groups.

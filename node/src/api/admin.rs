@@ -113,7 +113,7 @@ impl AdminBackend for NodeAdmin {
     async fn pause_voting(&self, paused: bool) -> Result<(), RpcError> {
         let told = self.backend.commands.try_send(Command::PauseVoting(paused));
         told.map_err(|_| RpcError::internal("the node is too busy: try again"))?;
-        self.backend.shared.pause_voting(paused);
+        self.backend.ledgers.shared.pause_voting(paused);
         tracing::warn!(paused, "paused or resumed voting on admin request");
         Ok(())
     }
@@ -151,8 +151,10 @@ impl AdminBackend for NodeAdmin {
             Some(_) => return Err(RpcError::parameter("path", "an absolute path")),
             None => self.ledgers.db.dir().with_file_name("latest.snapshot"),
         };
-        let (path, groups): (_, Vec<_>) =
-            (std::path::absolute(&path).unwrap_or(path), self.backend.stores.keys().copied().collect());
+        let (path, groups): (_, Vec<_>) = (
+            std::path::absolute(&path).unwrap_or(path),
+            self.backend.ledgers.stores.keys().copied().collect(),
+        );
         self.run("creating a snapshot", move |ledgers, report| {
             ledgers.create_snapshot(&groups, &path, report)
         })
@@ -177,7 +179,7 @@ impl AdminBackend for NodeAdmin {
                 // The server drops this future, and so `waiting`, when the caller disconnects.
                 let waiting = Arc::new(());
                 let request = Arc::downgrade(&waiting);
-                let groups: Vec<_> = self.backend.stores.keys().copied().collect();
+                let groups: Vec<_> = self.backend.ledgers.stores.keys().copied().collect();
                 let spooled = self.in_turn("creating a snapshot", move |ledgers, report| {
                     ledgers.for_request(request).spool_snapshot(
                         &groups,
@@ -210,7 +212,7 @@ impl AdminBackend for NodeAdmin {
     async fn debug_bundle(&self) -> Result<Value, RpcError> {
         let backend = &self.backend;
         let mut consensus = Vec::new();
-        for group in backend.stores.keys() {
+        for group in backend.ledgers.stores.keys() {
             consensus.push(backend.consensus(*group).await?);
         }
         Ok(json!({

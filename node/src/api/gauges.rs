@@ -58,8 +58,10 @@ impl Sampler {
         }
         let levels: BTreeMap<NodeId, u32> = peers.iter().map(|peer| (peer.node, peer.suspicion)).collect();
         let mut former = std::mem::take(&mut self.validators);
-        let directory = backend.stores.topology.directory.get();
-        for validator in directory.validators().iter().filter(|validator| validator.node != backend.node) {
+        let directory = backend.ledgers.stores.topology.directory.get();
+        for validator in
+            directory.validators().iter().filter(|validator| validator.node != backend.ledgers.node)
+        {
             let level = levels.get(&validator.node).copied().unwrap_or(MAX_SUSPICION);
             gauge!("witan_peer_suspicion", "validator" => validator.name.clone()).set(level);
             former.remove(&validator.name);
@@ -71,7 +73,7 @@ impl Sampler {
     }
 
     fn slots(&mut self, backend: &NodeBackend) {
-        let directory = backend.stores.topology.directory.get();
+        let directory = backend.ledgers.stores.topology.directory.get();
         let former = std::mem::replace(&mut self.shards, directory.shards().collect());
         for group in &self.shards {
             gauge!("witan_slots", "group" => group.to_string())
@@ -84,7 +86,7 @@ impl Sampler {
 }
 
 fn moves(backend: &NodeBackend) {
-    let (list, directory) = (backend.read_moves(), backend.stores.topology.directory.get());
+    let (list, directory) = (backend.diagnosis.read_moves(), backend.ledgers.stores.topology.directory.get());
     let obstacles = list.items.iter().map(|it| &it.obstacle).chain(list.shards.iter().map(|it| &it.obstacle));
     gauge!("witan_slot_map_version").set(list.map_version as f64);
     gauge!("witan_moves_active").set(directory.active_moves().count() as f64);
@@ -100,7 +102,7 @@ fn refusal(backend: &NodeBackend) {
 }
 
 fn queues(backend: &NodeBackend) {
-    let ages = backend.shared.backlog().ages(Instant::now());
+    let ages = backend.ledgers.shared.backlog().ages(Instant::now());
     gauge!("witan_queue_age_seconds", "queue" => "messages").set(ages.messages);
     gauge!("witan_queue_age_seconds", "queue" => "transactions").set(ages.transactions);
 }

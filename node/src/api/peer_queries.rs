@@ -4,7 +4,7 @@
 
 use crate::api::backend::NodeBackend;
 use crate::remote::IncomingQuery;
-use crate::remote::message::{Answer, PartStep, Query, QueryKind, RESPONSE_BYTES, TxStatus};
+use crate::remote::message::{Answer, PartStep, Query, QueryKind, TxStatus};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,14 +12,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
 use witan_ledger::absence::{Finding, Search, Subject};
 use witan_ledger::records::reading::{self, Step};
-use witan_ledger::{PortableReceipt, PortableStateProof, Receipt, SentDecision, Store as _};
+use witan_ledger::{SentDecision, Store as _};
 use witan_p2p::{Misbehaviour, Network};
 use witan_replica::{Admission, Origin, learn_together};
 use witan_rpc::RpcError;
-use witan_types::codec::encode;
-use witan_types::{
-    GroupId, Height, IdentifiedTransaction, Key, NodeId, Scheme, SealedHeader, TxId, Wire as _, merkle_list,
-};
+use witan_types::{GroupId, IdentifiedTransaction, NodeId, Scheme, TxId, Wire as _};
 
 /// The capacity of the request queue.
 pub(crate) const MAX_WAITING: usize = 256;
@@ -69,7 +66,7 @@ pub(crate) async fn serve(
         let (backend, network) = (Arc::clone(&backend), network.clone());
         tokio::spawn(async move {
             let answer = backend.answer(from, query).await;
-            let answer = if backend.shared.is_installing() { Answer::Busy } else { answer };
+            let answer = if backend.ledgers.shared.is_installing() { Answer::Busy } else { answer };
             network.respond(token, wire::frame(wire::QUERIES, &answer.encode()));
             drop(place);
         });
@@ -79,9 +76,10 @@ pub(crate) async fn serve(
 impl NodeBackend {
     async fn answer(&self, from: NodeId, query: Query) -> Answer {
         let Query { group, what } = query;
-        if self.stores.get(&group).is_none() {
+        if self.ledgers.stores.get(&group).is_none() {
             // A member that has lost a retired shard's ledger never fetches it again.
-            let is_gone = matches!(what, QueryKind::Search(_)) && self.remote.retired().any(|it| it == group);
+            let is_gone =
+                matches!(what, QueryKind::Search(_)) && self.ledgers.remote.retired().any(|it| it == group);
             return if is_gone { Answer::Finding(Finding::Pruned(0)) } else { Answer::Busy };
         }
         match what {
@@ -90,25 +88,33 @@ impl NodeBackend {
                 self.tx_status(group, id).await.map_or(Answer::Busy, Answer::Stands)
             }
             QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
-            QueryKind::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
+            QueryKind::State { keys, at, at_least } => self.prover.prove_state(group, &keys, at, at_least),
             QueryKind::Search(search) => self.answer_search(group, &search).await,
             QueryKind::Space => Answer::LowSpace(self.disk.space().is_low),
             QueryKind::SpaceWhileLow => {
-                let is_validator =
-                    self.stores.topology.directory.get().validators().iter().any(|it| it.node == from);
+                let is_validator = self
+                    .ledgers
+                    .stores
+                    .topology
+                    .directory
+                    .get()
+                    .validators()
+                    .iter()
+                    .any(|it| it.node == from);
                 let mut space = self.disk.space();
                 space.report(from, Some(is_validator));
                 Answer::LowSpace(space.is_low)
             }
             QueryKind::Stamps(id, reads) => {
-                let stamps = self.expensive.run(|| Ok(self.final_stamps(group, &id, &reads))).await;
+                let stamps =
+                    self.ledgers.expensive.run(|| Ok(self.tracker.final_stamps(group, &id, &reads))).await;
                 stamps.map_or(Answer::Busy, Answer::Stamps)
             }
         }
     }
 
     async fn answer_search(&self, group: GroupId, search: &Search) -> Answer {
-        let finding = self.search_here(group, search);
+        let finding = self.tracker.search_here(group, search);
         if finding == Finding::Recorded
             && let Some(ended @ TxStatus::Ended(_)) = self.tx_status(group, search.id).await
         {
@@ -120,7 +126,7 @@ impl NodeBackend {
     /// Verifies and admits forwarded transactions. The peer should have verified them, so an invalid one counts as its
     /// misbehavior.
     async fn admit_list(&self, from: NodeId, group: GroupId, list: Vec<IdentifiedTransaction>) -> Answer {
-        let (signatures, chain, count) = (Arc::clone(&self.signatures), self.chain, list.len());
+        let (signatures, chain, count) = (Arc::clone(&self.signatures), self.ledgers.chain, list.len());
         let judged = tokio::task::spawn_blocking(move || {
             let is_good = |known: &IdentifiedTransaction| {
                 known.transaction.chain == chain && known.transaction.check_form_of(known.size()).is_ok()
@@ -135,11 +141,11 @@ impl NodeBackend {
         };
         // Released nodes pass `Expired` on to their clients without a search.
         let confirm = |(admission, tx)| match admission {
-            Admission::Expired if !self.never_ran(Subject::from(tx)) => Admission::Elsewhere,
-            Admission::LowSpace if !self.remote.serves_evidence(from) => Admission::MempoolFull,
+            Admission::Expired if !self.tracker.never_ran(Subject::from(tx)) => Admission::Elsewhere,
+            Admission::LowSpace if !self.ledgers.remote.serves_evidence(from) => Admission::MempoolFull,
             other => other,
         };
-        match self.admit_to(Origin::Peer(from), group, good.clone()).await {
+        match self.submitter.admit_to(Origin::Peer(from), group, good.clone()).await {
             Ok(admissions) => Answer::Admitted(admissions.into_iter().zip(&good).map(confirm).collect()),
             Err(RpcError::MempoolFull { .. }) => Answer::Admitted(vec![Admission::MempoolFull; count]),
             // A stopping node may have passed them on.
@@ -151,46 +157,32 @@ impl NodeBackend {
     /// receipts of the block.
     async fn tx_status(&self, group: GroupId, id: TxId) -> Option<TxStatus> {
         let traced = || Ok(self.traced_in(group, &id));
-        if let Some(standing) = self.expensive.run(traced).await.ok()? {
+        if let Some(standing) = self.ledgers.expensive.run(traced).await.ok()? {
             return Some(standing);
         }
-        let pending = self.is_pending(id).await;
+        let pending = self.tracker.is_pending(id).await;
         // It may have been executed during the query.
-        Some(match self.expensive.run(traced).await.ok()? {
+        Some(match self.ledgers.expensive.run(traced).await.ok()? {
             Some(standing) => standing,
             None if pending => TxStatus::Accepted,
-            None if self.shared.has_expired(&id) => TxStatus::Expired,
-            None if self.shared.dropped(&id).is_some_and(|it| self.never_ran(it)) => TxStatus::Expired,
+            None if self.ledgers.shared.has_expired(&id) => TxStatus::Expired,
+            None if self.ledgers.shared.dropped(&id).is_some_and(|it| self.tracker.never_ran(it)) => {
+                TxStatus::Expired
+            }
             None => TxStatus::Unknown,
         })
     }
 
     /// Returns the stored status of a transaction that `group` coordinates.
     fn traced_in(&self, group: GroupId, id: &TxId) -> Option<TxStatus> {
-        let store = self.stores.get(&group)?;
+        let store = self.ledgers.stores.get(&group)?;
         if let Some((height, receipt)) = store.find_transaction(id) {
-            let proved = self.prove_receipt(group, height, receipt);
+            let proved = self.prover.prove_receipt(group, height, receipt);
             return Some(proved.map_or(TxStatus::Accepted, TxStatus::Ended));
         }
         let known = reading::coordinator_record(store, id)?;
         let participants = known.participants.to_vec();
         Some(TxStatus::Pending { since: known.since_height, participants })
-    }
-
-    /// Returns the receipt with its proof; `None` until its block is sealed.
-    pub(crate) fn prove_receipt(
-        &self,
-        group: GroupId,
-        height: Height,
-        receipt: Receipt,
-    ) -> Option<PortableReceipt> {
-        let store = self.stores.get(&group)?;
-        let (header, seal) = store.header(height).zip(store.seal(height))?;
-        let receipts = store.receipts(height);
-        let hashes: Vec<_> = receipts.iter().map(Receipt::hash).collect();
-        let place = receipts.iter().position(|other| other.id == receipt.id)?;
-        let header = SealedHeader { header, seal };
-        Some(PortableReceipt { header, proof: merkle_list::prove(&hashes, place)?, receipt })
     }
 
     fn part_of(
@@ -200,38 +192,9 @@ impl NodeBackend {
         id: &TxId,
         decision: Option<SentDecision>,
     ) -> Answer {
-        let Some(store) = self.stores.get(&group) else { return Answer::Busy };
+        let Some(store) = self.ledgers.stores.get(&group) else { return Answer::Busy };
         let heard = decision.is_some_and(|decision| reading::has_heard(store, coordinator, &decision.to));
         Answer::Part { heard, step: on_wire(reading::step(store, coordinator, id, decision)) }
-    }
-
-    /// Proves the longest prefix of `keys` that fits in one response.
-    fn prove_state(&self, group: GroupId, keys: &[Key], at: Option<Height>, at_least: Height) -> Answer {
-        let Some(store) = self.stores.get(&group) else { return Answer::Busy };
-        let wanted = at.unwrap_or(at_least);
-        let tip = store.sealed_tip();
-        let height = at.unwrap_or(tip);
-        if tip < wanted || tip == 0 {
-            return Answer::Future(tip);
-        }
-        let Some(proofs) = self.shared.view(group).map(|view| view.proofs.clone()) else {
-            return Answer::Busy;
-        };
-        let pruned = Answer::Pruned(proofs.oldest().unwrap_or(0).max(1));
-        let Some((header, seal)) = store.header(height).zip(store.seal(height)) else { return pruned };
-        let header = SealedHeader { header, seal };
-        let (mut answer, mut bytes) = (Vec::new(), 0);
-        for key in keys.iter().filter(|key| !key.is_reserved()) {
-            let Some(proof) = proofs.prove(height, key) else { return pruned };
-            let entry = store.entry_at(key, height);
-            let portable = PortableStateProof { header: header.clone(), key: key.clone(), entry, proof };
-            bytes += encode(&portable).len();
-            if !answer.is_empty() && bytes > RESPONSE_BYTES {
-                break;
-            }
-            answer.push(portable);
-        }
-        Answer::State(answer)
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) async fn serve_request(backend: Arc<NodeBackend>, request: PathBuf) {
     while request.exists() {
         backend.commands.try_send(Command::Rejoin).ok();
         tokio::time::sleep(RETRY_INTERVAL).await;
-        let is_done = backend.shared.views().iter().all(|view| {
+        let is_done = backend.ledgers.shared.views().iter().all(|view| {
             let status = &view.status;
             let is_current = status.has_quorum && status.sealed >= status.sealed_elsewhere;
             status.consensus.is_some() || (status.standing == Standing::Follower && is_current)

@@ -48,9 +48,9 @@ impl Watch {
         // The ledger writer reports a disk that cannot be measured.
         let Ok(free_bytes) = self.storage.free_bytes() else { return };
         let threshold = self.config.refuse_below_bytes(self.storage.ledger_db().file_bytes());
-        let (backend, directory) = (&self.backend, self.backend.stores.topology.directory.get());
+        let (backend, directory) = (&self.backend, self.backend.ledgers.stores.topology.directory.get());
         backend.disk.space().measure(free_bytes, threshold);
-        let low = backend.disk.space().judge(backend.node, &directory);
+        let low = backend.disk.space().judge(backend.ledgers.node, &directory);
         if low == self.announced || backend.commands.try_send(Command::LowSpace(low.clone())).is_err() {
             return;
         }
@@ -89,16 +89,18 @@ async fn poll_validators(backend: Arc<NodeBackend>) {
     let backend = &*backend;
     loop {
         sleep(POLL_INTERVAL).await;
-        let (directory, peers) = (backend.stores.topology.directory.get(), backend.network.peers());
+        let (directory, peers) = (backend.ledgers.stores.topology.directory.get(), backend.network.peers());
         let (mut polls, mut absent) = (Vec::new(), BTreeSet::new());
         // A follower need not be connected to every validator.
-        let is_validator = directory.validators().iter().any(|it| it.node == backend.node);
+        let is_validator = directory.validators().iter().any(|it| it.node == backend.ledgers.node);
         let is_large = is_validator && directory.validators().len() >= LARGE_GROUP;
         let (is_quiet, is_low_here) = {
             let space = backend.disk.space();
             (is_large && !space.has_reports(), space.is_low)
         };
-        for node in directory.validators().iter().map(|it| it.node).filter(|node| *node != backend.node) {
+        for node in
+            directory.validators().iter().map(|it| it.node).filter(|node| *node != backend.ledgers.node)
+        {
             let peer = peers.iter().find(|peer| peer.node == node);
             if is_validator && peer.is_none() {
                 absent.insert(node);
@@ -109,8 +111,11 @@ async fn poll_validators(backend: Arc<NodeBackend>) {
             // Older releases penalize the query.
             let understands = peer.is_some_and(|peer| peer.outcomes);
             polls.push(async move {
-                let is_low =
-                    if understands { backend.remote.is_low_on_space(node, is_low_here).await } else { None };
+                let is_low = if understands {
+                    backend.ledgers.remote.is_low_on_space(node, is_low_here).await
+                } else {
+                    None
+                };
                 backend.disk.space().report(node, is_low);
             });
         }

@@ -1,7 +1,7 @@
 //! Attacks on batch availability: withholding acknowledged batches, and proposing useless ones.
 
 use super::{Chance, Forger, Letter, Said, Signer};
-use crate::Message;
+use crate::message::Message;
 use witan_types::{
     Batch, BatchName, Block, HeldBatch, Holders, QuorumSignatures, Signature, ValidatorIndex, Wire, sha256,
 };

@@ -1,8 +1,8 @@
 //! Attacks that modify the wrapped replica's messages.
 
 use super::{Chance, Forger, Letter, Said, Signer};
-use crate::Message;
 use crate::message::Heartbeat;
+use crate::message::Message;
 use witan_types::{Hash, SealShare, SecretKey, ValidatorIndex, Wire};
 
 /// Sends the original to some peers and a conflicting message to the others. Occasionally sends a peer both.

@@ -98,10 +98,10 @@ impl FromStr for Attack {
     }
 }
 
-/// Whether an encoded [`crate::Message`] is a block proposal under this engine.
+/// Whether an encoded [`crate::message::Message`] is a block proposal under this engine.
 pub fn is_proposal(engine: EngineKind, bytes: &[u8]) -> bool {
-    match crate::Message::decode(split_epoch(bytes).1) {
-        Ok(crate::Message::Engine(bytes)) => forger(engine).is_proposal(&bytes),
+    match crate::message::Message::decode(split_epoch(bytes).1) {
+        Ok(crate::message::Message::Engine(bytes)) => forger(engine).is_proposal(&bytes),
         _ => false,
     }
 }
@@ -132,7 +132,7 @@ pub trait Chance {
 pub struct Letter {
     /// The receiver's node index, by which attacks send different messages to different peers.
     pub to: usize,
-    /// An encoded [`crate::Message`].
+    /// An encoded [`crate::message::Message`].
     pub bytes: Arc<[u8]>,
 }
 

@@ -1,7 +1,7 @@
 //! The behaviour of each Byzantine attack.
 
 use super::*;
-use crate::Message;
+use crate::message::Message;
 use std::collections::BTreeSet;
 use witan_consensus::engine::Engine as _;
 use witan_consensus::hotstuff::{HotStuff, Kind, Message as Spoken, Vote};

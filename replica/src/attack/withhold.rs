@@ -1,7 +1,7 @@
 //! Attacks that delay, drop or replay messages without modifying them.
 
 use super::{Chance, Forger, Letter, Said};
-use crate::Message;
+use crate::message::Message;
 use std::sync::Arc;
 use witan_types::{Wire, sha256};
 

@@ -9,12 +9,13 @@ use super::{
     PINNED, SEALED_TIP, SEALS, STATE, TIP, compress,
 };
 use crate::error::StorageError;
+use crate::families::Shape;
 use crate::files::remove_if_present;
 use crate::formats::{
     EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER,
 };
 use crate::keys;
-use crate::options::{self, Shape};
+use crate::options;
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
 use std::path::PathBuf;
 use witan_ledger::snapshot::{Head, Part, PastBlock, Rules, SnapshotVerifier};

@@ -1,8 +1,9 @@
 //! Migrations with test-only steps, through the code that [`Storage::open`] runs.
 
 use super::*;
+use crate::families;
 use crate::formats::{CONSENSUS, LEDGER};
-use crate::{Options, Storage, ledger, log};
+use crate::{Options, Storage, log};
 use rocksdb::{DB, IteratorMode};
 use std::collections::BTreeMap;
 use std::fs;
@@ -90,7 +91,7 @@ type Contents = BTreeMap<(&'static str, Vec<u8>), Vec<u8>>;
 
 /// Every entry of both instances.
 fn contents(storage: &Storage) -> [Contents; 2] {
-    [(&storage.consensus, &log::FAMILIES[..]), (&storage.ledger.instance, &ledger::FAMILIES[..])].map(
+    [(&storage.consensus, &log::FAMILIES[..]), (&storage.ledger.instance, &families::FAMILIES[..])].map(
         |(instance, families)| {
             let entries = |family: &'static str| {
                 let entries = instance.db().iterator_cf(instance.family(family), IteratorMode::Start);

@@ -3,7 +3,7 @@
 //! A blob file mixes groups, so one idle group's blocks would otherwise keep all of it.
 
 use super::Room;
-use crate::LedgerDb;
+use crate::database::LedgerDb;
 use crate::error::StorageError;
 
 /// A file is worth rewriting if it has at least one byte of garbage for this many live ones.

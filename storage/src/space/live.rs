@@ -1,9 +1,10 @@
 //! Estimates of what a compaction will write.
 
 use super::Room;
+use crate::database::LedgerDb;
 use crate::error::StorageError;
-use crate::options::{Family, Shape};
-use crate::{LedgerDb, keys};
+use crate::families::{Family, Shape};
+use crate::keys;
 use std::time::{Duration, Instant};
 
 /// An upper estimate of what a table adds to an entry: lengths, sequence number, index and filter.

@@ -1,5 +1,5 @@
 use super::*;
-use crate::ledger::{BLOCKS, HISTORY, STATE, TRANSACTIONS};
+use crate::families::{BLOCKS, HISTORY, STATE, TRANSACTIONS};
 use crate::{Options, keys};
 use std::ops::Range;
 use witan_types::{ChainId, GroupId, Hash};

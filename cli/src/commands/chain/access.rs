@@ -1,8 +1,9 @@
 //! `witan chain signers` and `witan chain followers`: who may use a network.
 
-use crate::commands::governance::{self, Nodes, Options};
+use crate::commands::governance::{self, Options};
+use crate::commands::nodes::Nodes;
 use crate::commands::remote::failed;
-use crate::commands::state::find_account;
+use crate::commands::signer::find_account;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

@@ -1,9 +1,10 @@
 //! `witan chain acl`: write permissions by key prefix.
 
-use crate::commands::governance::{self, Nodes, Options};
+use crate::commands::governance::{self, Options};
+use crate::commands::nodes::Nodes;
 use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::state::find_account;
-use crate::commands::tx::text;
+use crate::commands::signer::find_account;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

@@ -5,8 +5,9 @@ mod base;
 mod certificate;
 mod survey;
 
-use crate::commands::governance::{self, Goal, Nodes, Options, Plan, Report, Status, Waiting};
+use crate::commands::governance::{self, Goal, Options, Plan, Report, Status, Waiting};
 use crate::commands::identity::Identity;
+use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::PathBuf;

@@ -1,6 +1,7 @@
 //! `witan chain spares`: the validators that a primary-backup shard may recruit.
 
-use crate::commands::governance::{self, Nodes, Options};
+use crate::commands::governance::{self, Options};
+use crate::commands::nodes::Nodes;
 use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;

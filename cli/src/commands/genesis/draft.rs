@@ -1,8 +1,8 @@
 //! `witan genesis`: builds a genesis file step by step, and checks one.
 
 use crate::commands::identity::Identity;
+use crate::commands::signer::find_account;
 use crate::commands::start::setting;
-use crate::commands::state::find_account;
 use crate::commands::tx::approve::with;
 use crate::context::Context;
 use crate::error::CliError;

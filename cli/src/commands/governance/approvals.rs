@@ -1,8 +1,9 @@
 //! Selection of the keys that approve a change, and submission of their approvals.
 
-use super::{Node, Nodes, Plan};
+use super::Plan;
+use crate::commands::nodes::{Node, Nodes};
 use crate::commands::remote::failed;
-use crate::commands::tx::{signer, submitting};
+use crate::commands::{signer, submitting};
 use crate::context::Context;
 use crate::error::CliError;
 use std::time::Duration;
@@ -101,7 +102,7 @@ pub(in crate::commands) async fn send(
         TransactionState::Committed => Ok(()),
         _ => Err(CliError::failed(format!(
             "the approval failed: {}",
-            crate::commands::tx::describe(&status, false)
+            crate::commands::outcome::describe(&status, false)
         ))),
     }
 }

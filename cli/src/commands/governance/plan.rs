@@ -1,6 +1,6 @@
 //! The plan that a governance command shows to operators.
 
-use super::Node;
+use crate::commands::nodes::Node;
 use crate::context::Context;
 use crate::error::CliError;
 use serde::Serialize;

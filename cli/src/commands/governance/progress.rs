@@ -1,6 +1,7 @@
 //! The wait until the running nodes of a local network have applied a change.
 
-use super::{Node, Nodes, Plan};
+use super::Plan;
+use crate::commands::nodes::{Node, Nodes};
 use crate::context::Context;
 use crate::error::CliError;
 use std::collections::BTreeSet;

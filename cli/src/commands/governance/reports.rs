@@ -1,6 +1,6 @@
 //! The planner's input, read back from a node's membership view.
 
-use super::Node;
+use crate::commands::nodes::Node;
 use crate::error::CliError;
 use witan_ledger::configuration::Roster;
 use witan_ledger::directory::Validator;

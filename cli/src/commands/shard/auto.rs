@@ -1,9 +1,10 @@
 //! `witan shard auto`: an account that rebalances alone, within limits that the root group enforces.
 
 use super::rebalance::{self, Measure};
-use crate::commands::governance::{self, Nodes, Options, approvals};
+use crate::commands::governance::{self, Options, approvals};
+use crate::commands::nodes::Nodes;
 use crate::commands::remote::failed;
-use crate::commands::tx::{signer, text};
+use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;

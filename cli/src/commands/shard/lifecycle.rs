@@ -1,7 +1,8 @@
 //! `witan shard add` and `drain`.
 
 use super::moves::{self, Layout};
-use crate::commands::governance::{Node, Nodes, Options, Report, Status};
+use crate::commands::governance::{Options, Report, Status};
+use crate::commands::nodes::{Node, Nodes};
 use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;

@@ -1,7 +1,8 @@
 //! Starting, following and cancelling slot moves.
 
 use super::describe_slots;
-use crate::commands::governance::{self, Node, Nodes, Options, Report, Status};
+use crate::commands::governance::{self, Options, Report, Status};
+use crate::commands::nodes::{Node, Nodes};
 use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;

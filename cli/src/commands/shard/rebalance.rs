@@ -1,8 +1,9 @@
 //! `witan shard rebalance`: measures the slots, plans moves, and shows the expected balance.
 
 use super::moves;
-use crate::commands::governance::{Node, Nodes, Options, Report};
-use crate::commands::tx::text;
+use crate::commands::governance::{Options, Report};
+use crate::commands::nodes::{Node, Nodes};
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

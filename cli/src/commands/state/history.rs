@@ -3,7 +3,7 @@
 use super::{place, shorten, warn_if_out_of_touch};
 use crate::commands::contact::Contact;
 use crate::commands::remote::{with_encoding, write_readable};
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table};

@@ -2,7 +2,7 @@
 
 use super::access::{self, Need};
 use super::nodes::{self, Whole};
-use crate::commands::tx::text;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Shade};

@@ -1,6 +1,6 @@
 //! Checks as the command line writes them: `key=version:3`, `key=absent`, `@account=balance:10`.
 
-use super::text;
+use crate::commands::text;
 use witan_rpc::TransactionResult;
 use witan_types::{Account, Check, Key};
 

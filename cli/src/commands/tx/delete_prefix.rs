@@ -1,8 +1,9 @@
 //! `witan tx delete-prefix`.
 
-use super::{FIRST_ACCOUNT, Options, signer, text};
+use super::{FIRST_ACCOUNT, Options};
 use crate::commands::contact::Contact;
 use crate::commands::governance;
+use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;

@@ -1,8 +1,8 @@
 //! `witan tx ... --dry-run`: what would happen, with nothing submitted.
 
-use super::text;
 use crate::commands::contact::Contact;
 use crate::commands::remote::write_readable;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! The file of `witan tx send --file`: ops and checks in the JSON form of JSON-RPC.
 
-use super::text;
+use crate::commands::text;
 use serde_json::{Map, Value};
 use std::path::Path;
 use witan_input::{Document, InputError};

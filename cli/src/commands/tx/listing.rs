@@ -1,7 +1,7 @@
 //! `witan tx list`: what an account has done, or everybody.
 
 use crate::commands::contact::Contact;
-use crate::commands::state::find_account;
+use crate::commands::signer::find_account;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

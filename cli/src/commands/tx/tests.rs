@@ -3,6 +3,7 @@
 use super::*;
 use clap::Parser as _;
 use serde_json::json;
+use witan_rpc::{Phase, PhaseView};
 use witan_types::{ChainId, Check, SecretKey};
 
 #[derive(clap::Parser)]

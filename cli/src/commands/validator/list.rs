@@ -1,6 +1,6 @@
 //! `witan validator list`.
 
-use crate::commands::governance::Nodes;
+use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;

@@ -1,7 +1,8 @@
 //! The steps on a validator's own machine, which commands perform themselves for the nodes of a local network.
 
 use super::find;
-use crate::commands::governance::{self, Node, Nodes, Options, Plan, Report, Status, Waiting};
+use crate::commands::governance::{self, Options, Plan, Report, Status, Waiting};
+use crate::commands::nodes::{Node, Nodes};
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::Path;

@@ -1,8 +1,9 @@
 //! `witan validator rejoin`: a validator that lost its signing records asks for a new epoch.
 
-use crate::commands::governance::{self, Nodes};
+use crate::commands::governance;
 use crate::commands::maintenance::HomeArg;
-use crate::commands::tx::text;
+use crate::commands::nodes::Nodes;
+use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;

@@ -147,5 +147,5 @@ fn a_group_that_hears_nothing_holds_changes_up_once_as_much_waits_for_it_as_may(
         }
     };
     assert_eq!(deferred, crate::execute::Stopped::Group(GroupId(1)));
-    assert_eq!(network.configuration().version, 1 + crate::channels::MAX_OUTBOX);
+    assert_eq!(network.configuration().version, 1 + crate::tables::channels::MAX_OUTBOX);
 }

@@ -262,19 +262,13 @@ impl Network {
             let (reopened, _) = Ledger::open(ledger.store().clone(), &self.genesis, GroupId(id)).unwrap();
             let reopened = reopened.founded(&directory).under(Scheme::StandIn);
             let (before, after) = (ledger.state(), reopened.state());
-            assert_eq!(
-                (&before.slots, &before.routes, &before.tenure),
-                (&after.slots, &after.routes, &after.tenure)
-            );
-            assert!(
-                before.moves.transfers().eq(after.moves.transfers())
-                    && before.moves.backlogs == after.moves.backlogs
-            );
-            assert_eq!((&before.locks, &before.directory), (&after.locks, &after.directory));
-            assert_eq!((&before.expiries, &before.access), (&after.expiries, &after.access));
-            assert_eq!((&before.channels, &before.epoch), (&after.channels, &after.epoch));
-            assert_eq!(before.generation, after.generation);
-            assert_eq!(before.configuration.others(), after.configuration.others());
+            assert_eq!((before.ownership(), before.routes()), (after.ownership(), after.routes()));
+            assert!(before.moves().transfers().eq(after.moves().transfers()));
+            assert_eq!(before.moves().backlogs(), after.moves().backlogs());
+            assert_eq!((before.locks(), before.directory()), (after.locks(), after.directory()));
+            assert_eq!((before.expiries(), before.access()), (after.expiries(), after.access()));
+            assert_eq!((before.channels(), before.epochs()), (after.channels(), after.epochs()));
+            assert_eq!(before.configuration().shards(), after.configuration().shards());
         }
     }
 

@@ -3,9 +3,10 @@
 use super::network::Network;
 use super::{append, items};
 use crate::configuration::reading::retired_epochs;
+use crate::model::messages::shards::SIGNERS_PER_PAGE;
 use crate::moves::MoveStage;
 use crate::moves::planner::rebalance;
-use crate::shards::{SIGNERS_PER_PAGE, ShardList, ShardStage};
+use crate::shards::{ShardList, ShardStage};
 use crate::slots::SLOTS;
 use crate::value::{FailureReason, TransactionOutcome};
 use witan_types::{
@@ -28,7 +29,7 @@ fn stage(network: &Network, group: u32) -> ShardStage {
 }
 
 fn refusal(network: &Network, action: &Action) -> String {
-    network.ledger(0).state().roster_after(action).unwrap_err()
+    network.ledger(0).state().policy().roster_after(action).unwrap_err()
 }
 
 /// Whether a group ignores envelopes that an epoch of `source` has sealed.
@@ -90,7 +91,7 @@ fn a_new_shard_gets_every_page_of_signers_and_the_changes_in_between() {
     network.enact(Action::AllowSigners { accounts: vec![first, last], allowed: false });
     network.enact(Action::SetQuota { account: accounts[1], per_minute: 7 });
     network.until(|it| stage(it, 4) == ShardStage::Active);
-    assert_eq!(network.ledger(4).state().access, network.ledger(0).state().access);
+    assert_eq!(network.ledger(4).state().access(), network.ledger(0).state().access());
     assert_eq!(network.ledger(4).parameters(), network.ledger(0).parameters());
 }
 

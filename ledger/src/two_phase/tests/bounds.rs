@@ -1,10 +1,10 @@
 //! Bounds: what a block may say to another group, and how much may be under way.
 
 use super::*;
-use crate::channels::MAX_OUTBOX;
 use crate::execute::Stopped;
 use crate::records::Record;
 use crate::store::Store as _;
+use crate::tables::channels::MAX_OUTBOX;
 use std::collections::BTreeSet;
 use witan_types::envelope::{MAX_CONTENTS_BYTES, MAX_ENVELOPE_MESSAGES};
 use witan_types::transaction::MAX_VALUE_BYTES;
@@ -183,7 +183,7 @@ fn a_block_that_answers_as_many_messages_as_fit_says_no_more_to_that_group() {
 #[test]
 fn a_coordinator_that_never_decides_leaves_locks_to_the_others() {
     let mut network = Network::start();
-    let (most, keys_each) = (super::participant_table::MAX_LOCKS_OF_ONE, 120);
+    let (most, keys_each) = (crate::tables::participant::MAX_LOCKS_OF_ONE, 120);
     let (first, other) = (network.key(1, "c"), network.key(3, "c"));
     for number in 0..=most / keys_each {
         let mut ops = vec![get(&first)];

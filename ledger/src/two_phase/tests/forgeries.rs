@@ -49,7 +49,7 @@ fn assert_refused(change: impl Fn(&mut Network, SignedTransaction) -> SignedTran
     assert_eq!(network.answer(2, from), Answer::No { refusal });
     assert_eq!((network.locks(), executed.commit.receipts.clone()), (0, vec![]));
     assert_eq!(network.ledger(2).participant_record(&bad.id()), None);
-    assert!(network.ledger(2).state().locks.is_empty());
+    assert!(network.ledger(2).state().locks().is_empty());
 }
 
 #[test]

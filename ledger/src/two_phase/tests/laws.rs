@@ -298,9 +298,9 @@ impl World {
         // Claims of what expired end with the next block.
         (1..=GROUPS).for_each(|id| self.hear_all(id, 10));
         for ledger in self.network.ledgers.values() {
-            assert!(ledger.state().locks.is_empty());
+            assert!(ledger.state().locks().is_empty());
             assert_eq!(
-                (ledger.state().participant.prepared_before(u64::MAX).count(), ledger.next_due_ms()),
+                (ledger.state().participant().prepared_before(u64::MAX).count(), ledger.next_due_ms()),
                 (0, None)
             );
             assert!(ledger.outbox().count() <= 2 * 256);

@@ -11,7 +11,7 @@ use witan_rpc::view::{BadLine, CutDirection, FaultEffect, FaultView, Lie};
 use witan_types::{GroupId, NodeId};
 
 impl NodeBackend {
-    pub(super) fn inject_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
+    pub(crate) fn inject_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
         let fault = self.fault_of(wanted.effect)?;
         let too_many = || RpcError::parameter("kind", "fewer active faults: clear some with fault_clear");
         self.faults.set(fault, wanted.lasts).ok_or_else(too_many)
@@ -36,16 +36,17 @@ impl NodeBackend {
                 Fault::Network { nodes: others("drop", &drop)?, cut }
             }
             FaultEffect::Line { nodes, line } => {
-                let directory = self.directory();
+                let directory = self.ledgers.directory();
                 let everyone = || directory.validators().iter().map(|entry| entry.node);
                 let nodes = match nodes {
                     Some(named) => others("nodes", &named)?,
-                    None => everyone().filter(|node| *node != self.node).collect(),
+                    None => everyone().filter(|node| *node != self.ledgers.node).collect(),
                 };
                 Fault::Line { nodes, line: line_of(line) }
             }
             FaultEffect::Byzantine { behaviour } => {
-                let votes = self.directory().validators().iter().any(|entry| entry.node == self.node);
+                let votes =
+                    self.ledgers.directory().validators().iter().any(|entry| entry.node == self.ledgers.node);
                 if !votes {
                     return Err(RpcError::parameter(
                         "kind",
@@ -67,16 +68,21 @@ impl NodeBackend {
     }
 
     fn known_group(&self, parameter: &'static str, group: GroupId) -> Result<(), RpcError> {
-        let known = self.directory().group(group).is_some();
+        let known = self.ledgers.directory().group(group).is_some();
         known.then_some(()).ok_or_else(|| RpcError::parameter_got(parameter, "an existing group", group))
     }
 
     /// Resolves a validator name or node id, and rejects this node's own.
     fn other_node(&self, parameter: &'static str, named: &str) -> Result<NodeId, RpcError> {
-        let by_name =
-            self.directory().validators().iter().find(|entry| entry.name == named).map(|entry| entry.node);
+        let by_name = self
+            .ledgers
+            .directory()
+            .validators()
+            .iter()
+            .find(|entry| entry.name == named)
+            .map(|entry| entry.node);
         let node = by_name.or_else(|| named.parse().ok());
-        node.filter(|node| *node != self.node).ok_or_else(|| {
+        node.filter(|node| *node != self.ledgers.node).ok_or_else(|| {
             let named: String = named.chars().take(80).collect();
             RpcError::parameter_got(
                 parameter,
@@ -86,7 +92,7 @@ impl NodeBackend {
         })
     }
 
-    pub(super) fn list_faults(&self) -> Vec<FaultView> {
+    pub(crate) fn list_faults(&self) -> Vec<FaultView> {
         let now = Instant::now();
         let view = |ActiveFault { id, fault, until }: ActiveFault| FaultView {
             id,
@@ -99,7 +105,7 @@ impl NodeBackend {
     }
 
     fn effect_of(&self, fault: Fault) -> FaultEffect {
-        let name = |node: &NodeId| self.validator_name(node).unwrap_or_else(|| node.to_string());
+        let name = |node: &NodeId| self.ledgers.validator_name(node).unwrap_or_else(|| node.to_string());
         match fault {
             Fault::Clock { offset_ms } => FaultEffect::Clock { offset_ms },
             Fault::Disk { delay_ms } => FaultEffect::Disk { delay_ms },
@@ -123,7 +129,7 @@ impl NodeBackend {
         }
     }
 
-    pub(super) fn end_faults(&self, id: Option<u64>) -> Result<Vec<u64>, RpcError> {
+    pub(crate) fn end_faults(&self, id: Option<u64>) -> Result<Vec<u64>, RpcError> {
         let ended = self.faults.clear(id);
         match id {
             Some(id) if ended.is_empty() => Err(RpcError::not_found(format!("fault {id}"))),

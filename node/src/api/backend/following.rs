@@ -1,9 +1,9 @@
 //! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
-use super::listing::outcome_of;
-use super::network::is_syncing;
-use super::state::{has_expired, scan_item, size_of_value};
-use super::{NodeBackend, not_started, recoveries};
+use super::NodeBackend;
+use super::errors::not_started;
+use super::ledgers::{is_syncing, lineage};
+use super::views::{has_expired, outcome_of, scan_item, size_of_value};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
 use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
@@ -24,37 +24,41 @@ impl Followed for NodeBackend {
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
         let head = |group: GroupId, store: &LedgerStore| {
             let tip = store.tip().ok_or_else(not_started)?;
-            self.require_kept(group, tip).map(|()| (group, tip))
+            self.ledgers.require_kept(group, tip).map(|()| (group, tip))
         };
         match group {
             Some(group) => Ok([head(group, self.followed_store(group)?)?].into()),
-            None => self.stores.iter().map(|(group, store)| head(*group, store)).collect(),
+            None => self.ledgers.stores.iter().map(|(group, store)| head(*group, store)).collect(),
         }
     }
 
     fn hosts_all(&self) -> Result<(), RpcError> {
-        let directory = self.directory();
+        let directory = self.ledgers.directory();
         let has_keys = |group: &GroupId| {
             directory.slots().ranges_of(*group).next().is_some()
                 || directory.active_moves().any(|it| it.plan.target == *group)
         };
-        self.remote.groups().filter(has_keys).try_for_each(|group| self.followed_store(group).map(drop))
+        self.ledgers
+            .remote
+            .groups()
+            .filter(has_keys)
+            .try_for_each(|group| self.followed_store(group).map(drop))
     }
 
     fn is_added(&self, group: GroupId) -> bool {
-        self.genesis.engine(group).is_none()
+        self.ledgers.genesis.engine(group).is_none()
     }
 
     fn committed(&self) -> watch::Receiver<Heights> {
-        self.shared.committed()
+        self.ledgers.shared.committed()
     }
 
     fn sealed(&self) -> watch::Receiver<Heights> {
-        self.shared.sealed()
+        self.ledgers.shared.sealed()
     }
 
     fn traced(&self, id: &TxId) -> Option<TxStatusView> {
-        self.if_kept(NodeBackend::traced(self, id)?).ok()
+        self.ledgers.if_kept(self.tracker.traced(id)?).ok()
     }
 
     fn decided_for(
@@ -64,8 +68,8 @@ impl Followed for NodeBackend {
         height: Height,
         skip: u32,
     ) -> Result<NewsSlice<AccountTransaction>, RpcError> {
-        let at = self.point(group, At::Height(height))?;
-        let store = self.store(group)?;
+        let at = self.ledgers.point(group, At::Height(height))?;
+        let store = self.ledgers.store(group)?;
         let decided = store.transactions_at(account, height).into_iter().map(|listed| {
             let (status, reason) = outcome_of(listed.ended);
             AccountTransaction {
@@ -82,7 +86,7 @@ impl Followed for NodeBackend {
         });
         let mut decided = decided.skip(as_count(skip));
         let items: Vec<AccountTransaction> = decided.by_ref().take(SLICE_ITEMS).collect();
-        self.require_changes(group, height)?;
+        self.ledgers.require_changes(group, height)?;
         Ok(NewsSlice { items, more: decided.next().is_some(), at })
     }
 
@@ -104,11 +108,11 @@ impl Followed for NodeBackend {
         Position { group, height, index: skip }: Position,
         with_previous: bool,
     ) -> Result<NewsSlice<ChangedKey>, RpcError> {
-        let at = self.point(group, At::Height(height))?;
-        let store = self.store(group)?;
+        let at = self.ledgers.point(group, At::Height(height))?;
+        let store = self.ledgers.store(group)?;
         let (mut skipped, mut items, mut bytes, mut more) = (0, Vec::new(), 0_usize, false);
         // Staged copies and the deletions after a move are no changes for clients.
-        let served = self.tenure(group).map(|tenure| tenure.held_at(height.saturating_sub(1)));
+        let served = self.ledgers.tenure(group).map(|tenure| tenure.held_at(height.saturating_sub(1)));
         store.visit_changes(height, |key, entry| {
             if !key.0.starts_with(prefix) || served.as_ref().is_some_and(|served| !served.holds(&key)) {
                 return ControlFlow::Continue(());
@@ -133,22 +137,23 @@ impl Followed for NodeBackend {
             });
             ControlFlow::Continue(())
         });
-        self.require_changes(group, height)?;
+        self.ledgers.require_changes(group, height)?;
         if with_previous {
-            self.require_retained(group, height.saturating_sub(1))?;
+            self.ledgers.require_retained(group, height.saturating_sub(1))?;
         }
         Ok(NewsSlice { items, more, at })
     }
 
     fn precursors(&self, group: GroupId, height: Height) -> Vec<(GroupId, Height)> {
-        let Some(tenure) = self.tenure(group) else { return Vec::new() };
-        let handed_off = |plan: &Move| self.tenure(plan.source)?.handoff(plan.id)?.frozen_at;
+        let Some(tenure) = self.ledgers.tenure(group) else { return Vec::new() };
+        let handed_off = |plan: &Move| self.ledgers.tenure(plan.source)?.handoff(plan.id)?.frozen_at;
         let last_change = |plan: &Move| {
-            let frozen_at =
-                self.stores.get(&plan.source).and_then(|store| match Transfer::read(store, plan.id)?.role {
+            let frozen_at = self.ledgers.stores.get(&plan.source).and_then(|store| {
+                match Transfer::read(store, plan.id)?.role {
                     Role::Sending(sender) => sender.frozen_at(),
                     _ => None,
-                });
+                }
+            });
             // Until this node's replica of the source has frozen the slots, any of its blocks may change them.
             frozen_at.or_else(|| handed_off(plan)).unwrap_or(Height::MAX)
         };
@@ -158,18 +163,19 @@ impl Followed for NodeBackend {
     }
 
     fn shard_histories(&self) -> Vec<ShardHistory> {
-        let directory = self.directory();
+        let directory = self.ledgers.directory();
         let mut shards: Vec<GroupId> = directory.shards().chain(directory.retired()).collect();
         shards.sort_unstable();
-        let tenures = shards.iter().filter_map(|group| Some((*group, self.tenure(*group)?))).collect();
+        let tenures =
+            shards.iter().filter_map(|group| Some((*group, self.ledgers.tenure(*group)?))).collect();
         let departures = self.departures.get(&directory, tenures);
         shards.into_iter().map(|group| self.shard_history(&directory, group, departures.of(group))).collect()
     }
 
     fn next_with_slots(&self, group: GroupId, height: Height) -> Option<Height> {
-        let view = self.shared.view(group)?;
+        let view = self.ledgers.shared.view(group)?;
         // After a snapshot is installed, the store is briefly ahead of the view and its tenure.
-        let next = self.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
+        let next = self.ledgers.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
         let first = match view.proofs.tenure() {
             None if group == GroupId::ROOT || self.is_added(group) => next,
             Some(tenure) if is_vacant(&tenure, height) => {
@@ -182,36 +188,39 @@ impl Followed for NodeBackend {
     }
 
     fn sealed_height(&self, group: GroupId) -> Height {
-        self.stores.get(&group).map_or(0, |store| store.sealed_tip())
+        self.ledgers.stores.get(&group).map_or(0, |store| store.sealed_tip())
     }
 
     fn lineage(&self, group: GroupId) -> Option<Lineage> {
-        recoveries::lineage(&self.directory(), group)
+        lineage(&self.ledgers.directory(), group)
     }
 
     fn is_current(&self) -> bool {
-        self.shared.view(GroupId::ROOT).is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
+        self.ledgers
+            .shared
+            .view(GroupId::ROOT)
+            .is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
     }
 
     fn is_out_of_touch(&self, shard: GroupId) -> bool {
-        let is_in_touch = |group: GroupId| match self.remote.has(group) {
-            true => self.remote.reaches_quorum(group),
-            false => self.shared.view(group).is_some_and(|view| view.status.is_in_touch),
+        let is_in_touch = |group: GroupId| match self.ledgers.remote.has(group) {
+            true => self.ledgers.remote.reaches_quorum(group),
+            false => self.ledgers.shared.view(group).is_some_and(|view| view.status.is_in_touch),
         };
         // A retired shard has no quorum, but still serves history.
-        !(is_in_touch(GroupId::ROOT) && (is_in_touch(shard) || self.directory().is_retired(shard)))
+        !(is_in_touch(GroupId::ROOT) && (is_in_touch(shard) || self.ledgers.directory().is_retired(shard)))
     }
 
     fn owner(&self, key: &Key) -> Option<GroupId> {
-        Some(self.group_of(key))
+        Some(self.ledgers.group_of(key))
     }
 
     fn first_owner(&self, key: &Key) -> GroupId {
-        self.directory().first_slots().owner(key)
+        self.ledgers.directory().first_slots().owner(key)
     }
 
     fn handoffs(&self, group: GroupId, from: Height) -> Vec<HandoffView> {
-        let Some(tenure) = self.tenure(group) else { return Vec::new() };
+        let Some(tenure) = self.ledgers.tenure(group) else { return Vec::new() };
         let view = |it: &Handoff| HandoffView {
             id: it.plan.id,
             source: it.plan.source,
@@ -225,11 +234,11 @@ impl Followed for NodeBackend {
 
 impl NodeBackend {
     /// Like `store`, with a retryable error for a shard that this node is about to host.
-    fn followed_store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
+    pub(crate) fn followed_store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
         // Read first, because a shard is hosted before it stops opening.
-        let is_opening = self.stores.topology.opening.get().contains(&group);
-        match self.store(group) {
-            Err(_) if is_opening && !self.directory().is_retired(group) => Err(RpcError::NotReady {
+        let is_opening = self.ledgers.stores.topology.opening.get().contains(&group);
+        match self.ledgers.store(group) {
+            Err(_) if is_opening && !self.ledgers.directory().is_retired(group) => Err(RpcError::NotReady {
                 reason: NotReady::Syncing,
                 detail: format!("the node is opening shard {group}"),
             }),
@@ -237,7 +246,7 @@ impl NodeBackend {
         }
     }
 
-    fn shard_history(
+    pub(crate) fn shard_history(
         &self,
         directory: &Directory,
         group: GroupId,
@@ -246,7 +255,10 @@ impl NodeBackend {
         let tip = self.followed_store(group).map(|store| store.tip().unwrap_or(0));
         let is_whole = |tip: &Height| {
             departures.iter().all(|it| it.frozen_at.is_some())
-                && self.tenure(group).is_none_or(|it| it.since(tip.saturating_add(1)).next().is_none())
+                && self
+                    .ledgers
+                    .tenure(group)
+                    .is_none_or(|it| it.since(tip.saturating_add(1)).next().is_none())
         };
         // An incomplete ledger is about to be flushed or closed, and its tip is not the shard's end.
         let is_retired = directory.is_retired(group) && tip.as_ref().ok().is_none_or(is_whole);

@@ -2,19 +2,22 @@
 //!
 //! Slot and record proofs are verified against the seal before they are returned.
 
-use super::NodeBackend;
-use super::state::{has_expired, scan_item};
-use super::status::Executed;
+use super::ledgers::Ledgers;
+use super::tracker::{Executed, Tracker};
+use super::views::{has_expired, scan_item};
 use crate::api::epoch_view::epoch_view;
+use crate::remote::message::{Answer, RESPONSE_BYTES};
 use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use witan_ledger::configuration::reading as configuration;
-use witan_ledger::records::{Record, reading};
+use witan_ledger::records::Record;
+use witan_ledger::records::reading::{self};
 use witan_ledger::{
     Directory, Entry, EpochLink, EpochRecord, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, Participant,
-    PortableEpoch, PortableOutcome, PortablePart, PortableSlotProof, PortableStateProof, SlotEntry,
-    StateProof, Store as _, slot_of,
+    PortableEpoch, PortableOutcome, PortablePart, PortableReceipt, PortableSlotProof, PortableStateProof,
+    Receipt, SlotEntry, StateProof, Store as _, slot_of,
 };
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
@@ -24,7 +27,9 @@ use witan_rpc::view::{
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
 use witan_types::codec::encode;
-use witan_types::{Epoch, GroupId, Height, Key, SealedHeader, SignedTransaction, TxId, Wire as _};
+use witan_types::{
+    Epoch, GroupId, Height, Key, SealedHeader, SignedTransaction, TxId, Wire as _, merkle_list,
+};
 
 /// Limits the process to one slot scan at a time, because a scan may read all keys of a group.
 static WALKS: Semaphore = Semaphore::const_new(1);
@@ -61,32 +66,39 @@ fn disagree(what: &str) -> RpcError {
     RpcError::internal(format!("the proof of {what} does not match the sealed root"))
 }
 
-impl NodeBackend {
+/// Builds proofs of blocks, epochs, transactions and state.
+#[derive(Debug)]
+pub(crate) struct Prover {
+    pub(super) ledgers: Arc<Ledgers>,
+    pub(super) tracker: Arc<Tracker>,
+}
+
+impl Prover {
     fn sealed_header(&self, group: GroupId, height: Height) -> Result<SealedHeader, RpcError> {
-        let store = self.store(group)?;
+        let store = self.ledgers.store(group)?;
         let found = store.header(height).zip(store.seal(height));
         let (header, seal) = found.ok_or_else(|| {
-            self.pruned_or(
+            self.ledgers.pruned_or(
                 group,
                 height,
                 RpcError::not_found(format!("seal of block {height} of group {group}")),
             )
         })?;
-        self.require_provable(&header)?;
+        self.ledgers.require_provable(&header)?;
         Ok(SealedHeader { header, seal })
     }
 
     /// Resolves `at` to a sealed block, as proofs require.
     fn sealed_point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
-        let point = self.point(group, if at == At::Latest { At::Sealed } else { at })?;
-        let sealed = self.store(group)?.sealed_tip();
+        let point = self.ledgers.point(group, if at == At::Latest { At::Sealed } else { at })?;
+        let sealed = self.ledgers.store(group)?.sealed_tip();
         if point.height > sealed || sealed == 0 {
             return Err(RpcError::FutureHeight { height: sealed });
         }
         Ok(point)
     }
 
-    pub(super) fn read_light_block(&self, group: GroupId, at: At) -> Result<LightBlockView, RpcError> {
+    pub(crate) fn read_light_block(&self, group: GroupId, at: At) -> Result<LightBlockView, RpcError> {
         let point = self.sealed_point(group, at)?;
         let sealed = self.sealed_header(group, point.height)?;
         let links = self.root_links()?;
@@ -96,7 +108,7 @@ impl NodeBackend {
     /// Returns the latest links between consecutive epochs of the root group: at most [`MAX_LINKS`], and none from before
     /// a recovery.
     fn root_links(&self) -> Result<Vec<EpochLink>, RpcError> {
-        let directory = self.directory();
+        let directory = self.ledgers.directory();
         let oldest =
             directory.epochs(GroupId::ROOT).rev().nth(MAX_LINKS).map_or(Epoch(1), |record| record.epoch);
         let recovered =
@@ -106,14 +118,14 @@ impl NodeBackend {
 
     /// Returns at most [`MAX_LINKS`] links from an epoch of the root group, and the recovered epoch at which they end.
     fn links_from(&self, from: Epoch) -> Result<(Vec<EpochLink>, Option<Epoch>), RpcError> {
-        let (directory, sealed) = (self.directory(), self.store(GroupId::ROOT)?.sealed_tip());
+        let (directory, sealed) = (self.ledgers.directory(), self.ledgers.store(GroupId::ROOT)?.sealed_tip());
         root_links(&directory, from, sealed, |height| self.sealed_header(GroupId::ROOT, height))
     }
 
-    pub(super) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
+    pub(crate) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
         let (links, recovered) = self.links_from(from)?;
         let links = links.iter().map(|link| HexBytes(link.encode())).collect();
-        let imposed = recovered.and_then(|epoch| self.directory().imposed(GroupId::ROOT, epoch));
+        let imposed = recovered.and_then(|epoch| self.ledgers.directory().imposed(GroupId::ROOT, epoch));
         let base =
             imposed.as_ref().and_then(|it| self.sealed_header(GroupId::ROOT, it.recovery().height).ok());
         let (recovery, recovery_base) =
@@ -121,36 +133,38 @@ impl NodeBackend {
         Ok(EpochLinks { links, recovered, recovery, recovery_base })
     }
 
-    pub(super) async fn read_epoch(
+    pub(crate) async fn read_epoch(
         &self,
         group: GroupId,
         epoch: Option<Epoch>,
         prove: bool,
     ) -> Result<EpochView, RpcError> {
-        let store = self.store(GroupId::ROOT)?;
+        let store = self.ledgers.store(GroupId::ROOT)?;
         let missing = || match epoch {
             Some(epoch) => RpcError::not_found(format!("epoch {epoch} of group {group}")),
             None => RpcError::not_found(format!("group {group}")),
         };
         if !prove {
-            let at = self.point(GroupId::ROOT, At::Latest)?;
+            let at = self.ledgers.point(GroupId::ROOT, At::Latest)?;
             let found = match epoch {
                 Some(epoch) => configuration::epoch(store, group, epoch),
-                None => configuration::latest_epoch(store, &self.directory(), group),
+                None => configuration::latest_epoch(store, &self.ledgers.directory(), group),
             };
             let record = found.ok_or_else(missing)?;
-            let mut view = epoch_view(self.chain, &record, at, None);
-            let end = self.epoch_end(&record);
+            let mut view = epoch_view(self.ledgers.chain, &record, at, None);
+            let end = self.ledgers.epoch_end(&record);
             (view.last_height, view.last_block_id) = end.or(record.closed).unzip();
             view.end_unconfirmed = view.closed && end.is_none();
             view.drained = configuration::is_retired(store, group, view.at.height);
             if group == GroupId::ROOT {
-                view.retired_epochs = Some(self.expensive.run(|| Ok(retired_before(store, &view))).await?);
+                view.retired_epochs =
+                    Some(self.ledgers.expensive.run(|| Ok(retired_before(store, &view))).await?);
             }
             return Ok(view);
         }
-        let newest =
-            || configuration::latest_epoch(store, &self.directory(), group).map(|record| record.epoch);
+        let newest = || {
+            configuration::latest_epoch(store, &self.ledgers.directory(), group).map(|record| record.epoch)
+        };
         let key = Record::Epoch(group, epoch.or_else(newest).ok_or_else(missing)?).key();
         let proved = self.prove_record(GroupId::ROOT, &key).await?.ok_or_else(missing)?;
         let record = configuration::epoch_of(&proved.entry).ok_or_else(missing)?;
@@ -158,22 +172,26 @@ impl NodeBackend {
         let (height, block_id) = (header.header.height, header.header.id());
         let at = ReadPoint { group: GroupId::ROOT, height, block_id };
         let root_epoch = header.header.epoch;
-        let links = self.expensive.run(|| self.root_links()).await?;
+        let links = self.ledgers.expensive.run(|| self.root_links()).await?;
         let links = links.into_iter().filter(|link| link.record.epoch <= root_epoch).collect();
         let record_proof = PortableStateProof { header, key, entry: Some(entry), proof };
         let portable = PortableEpoch { links, record: record_proof };
-        let view =
-            epoch_view(self.chain, &record, at, Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode())));
+        let view = epoch_view(
+            self.ledgers.chain,
+            &record,
+            at,
+            Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode())),
+        );
         // Released verifiers reject unknown fields, so only a record that is known to be wrong gets the flag.
-        let end_unconfirmed = self.epoch_end(&record).is_some_and(|end| Some(end) != record.closed);
+        let end_unconfirmed = self.ledgers.epoch_end(&record).is_some_and(|end| Some(end) != record.closed);
         Ok(EpochView { end_unconfirmed, ..view })
     }
 
     /// Proves the current entry under a reserved key; `None` if there is none. Reserved keys have no history, so this
     /// waits for the seal of the block that wrote the entry.
     async fn prove_record(&self, group: GroupId, key: &Key) -> Result<Option<ProvedRecord>, RpcError> {
-        let store = self.store(group)?;
-        let mut seals = self.shared.sealed();
+        let store = self.ledgers.store(group)?;
+        let mut seals = self.ledgers.shared.sealed();
         // Read the sealed tip first: if the entry read next is no newer, it was also current at that height.
         let sealed = store.sealed_tip();
         let Some(entry) = store.entry(key) else { return Ok(None) };
@@ -186,7 +204,7 @@ impl NodeBackend {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         }
         let header = self.sealed_header(group, height)?;
-        let Some(proof) = self.view(group)?.proofs.prove(height, key) else {
+        let Some(proof) = self.ledgers.view(group)?.proofs.prove(height, key) else {
             // After a restart, proofs are available only for states from then on.
             return Err(not_yet(format!("no provable state of group {group} is sealed yet")));
         };
@@ -197,8 +215,8 @@ impl NodeBackend {
     }
 
     /// Returns a transaction's status with a proof of its outcome in all participating groups.
-    pub(super) async fn prove_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        let status = self.read_transaction(id).await?;
+    pub(crate) async fn prove_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
+        let status = self.tracker.read_transaction(id).await?;
         match status.status {
             TransactionState::Unknown => return Err(RpcError::not_found(format!("transaction {id}"))),
             TransactionState::Expired => {
@@ -212,16 +230,16 @@ impl NodeBackend {
             }
             TransactionState::Committed | TransactionState::Failed | TransactionState::Aborted => {}
         }
-        let Some(Executed { group, height, receipt, .. }) = self.find(&id) else {
+        let Some(Executed { group, height, receipt, .. }) = self.tracker.find(&id) else {
             let group = status.group.ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
-            return Err(self.remote.not_hosted(group));
+            return Err(self.ledgers.remote.not_hosted(group));
         };
         let participants = receipt.participants.clone();
-        let proved = self.expensive.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
+        let proved = self.ledgers.expensive.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
         let Some(proved) = proved else {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         };
-        self.require_provable(&proved.header.header)?;
+        self.ledgers.require_provable(&proved.header.header)?;
         let mut parts = Vec::with_capacity(participants.len());
         for participant in &participants {
             parts.push(self.prove_part(group, participant).await?);
@@ -231,7 +249,7 @@ impl NodeBackend {
         // Refresh the status, since every participant has applied the decision by now. The heights at which they did
         // are not proved, so omit them.
         let mut status =
-            self.executed(&id).ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
+            self.tracker.executed(&id).ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
         for phase in status.phases.iter_mut().skip(1) {
             phase.height = None;
         }
@@ -265,7 +283,7 @@ impl NodeBackend {
         id: TxId,
         height: Height,
     ) -> Result<Option<SignedTransaction>, RpcError> {
-        let store = self.store(group)?;
+        let store = self.ledgers.store(group)?;
         let search = || {
             let heights = (height.saturating_sub(MAX_SEARCHED)..=height).rev();
             let mut blocks = heights.map_while(|height| store.block(height));
@@ -277,17 +295,17 @@ impl NodeBackend {
                     .map(|known| SignedTransaction::clone(known))
             })
         };
-        self.expensive.run(|| Ok(search())).await
+        self.ledgers.expensive.run(|| Ok(search())).await
     }
 
     /// Returns all entries of a slot, optionally with a proof.
-    pub(super) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        let group = self.server_of(slot);
-        let store = self.store(group)?.clone();
-        let point = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
-        let at = self.require_held(point, slot, at).map(|()| point)?;
+    pub(crate) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
+        let group = self.ledgers.server_of(slot);
+        let store = self.ledgers.store(group)?.clone();
+        let point = if prove { self.sealed_point(group, at)? } else { self.ledgers.point(group, at)? };
+        let at = self.ledgers.require_held(point, slot, at).map(|()| point)?;
         // Prove before scanning, because the height may leave the proof window during the scan.
-        let proofs = self.view(group)?.proofs.clone();
+        let proofs = self.ledgers.view(group)?.proofs.clone();
         let count = proofs.keys_in(at.height, slot, MAX_SLOT_ENTRIES);
         if count.is_some_and(|count| count > MAX_SLOT_ENTRIES) {
             return Err(too_large(slot));
@@ -314,10 +332,10 @@ impl NodeBackend {
             Err(Walked::TooMuch) => return Err(too_large(slot)),
             Err(Walked::TooLong) => return Err(too_long(slot)),
         };
-        let store = self.store(group)?;
+        let store = self.ledgers.store(group)?;
         let live = entries.iter().filter(|it| !has_expired(store, &it.entry, at.height));
         let items = live.map(|it| scan_item(&it.key, Some(&it.entry))).collect();
-        self.require_retained(at.group, at.height)?;
+        self.ledgers.require_retained(at.group, at.height)?;
         let proof = match path {
             None => None,
             Some((proof, header)) => {
@@ -329,6 +347,57 @@ impl NodeBackend {
             }
         };
         Ok(SlotView { slot, items, at, proof, out_of_touch: false })
+    }
+
+    /// Returns the receipt with its proof; `None` until its block is sealed.
+    pub(crate) fn prove_receipt(
+        &self,
+        group: GroupId,
+        height: Height,
+        receipt: Receipt,
+    ) -> Option<PortableReceipt> {
+        let store = self.ledgers.stores.get(&group)?;
+        let (header, seal) = store.header(height).zip(store.seal(height))?;
+        let receipts = store.receipts(height);
+        let hashes: Vec<_> = receipts.iter().map(Receipt::hash).collect();
+        let place = receipts.iter().position(|other| other.id == receipt.id)?;
+        let header = SealedHeader { header, seal };
+        Some(PortableReceipt { header, proof: merkle_list::prove(&hashes, place)?, receipt })
+    }
+
+    /// Proves the longest prefix of `keys` that fits in one response.
+    pub(crate) fn prove_state(
+        &self,
+        group: GroupId,
+        keys: &[Key],
+        at: Option<Height>,
+        at_least: Height,
+    ) -> Answer {
+        let Some(store) = self.ledgers.stores.get(&group) else { return Answer::Busy };
+        let wanted = at.unwrap_or(at_least);
+        let tip = store.sealed_tip();
+        let height = at.unwrap_or(tip);
+        if tip < wanted || tip == 0 {
+            return Answer::Future(tip);
+        }
+        let Some(proofs) = self.ledgers.shared.view(group).map(|view| view.proofs.clone()) else {
+            return Answer::Busy;
+        };
+        let pruned = Answer::Pruned(proofs.oldest().unwrap_or(0).max(1));
+        let Some((header, seal)) = store.header(height).zip(store.seal(height)) else { return pruned };
+        let header = SealedHeader { header, seal };
+        let (mut answer, mut bytes) = (Vec::new(), 0);
+        for key in keys.iter().filter(|key| !key.is_reserved()) {
+            let Some(proof) = proofs.prove(height, key) else { return pruned };
+            let entry = store.entry_at(key, height);
+            let portable = PortableStateProof { header: header.clone(), key: key.clone(), entry, proof };
+            bytes += encode(&portable).len();
+            if !answer.is_empty() && bytes > RESPONSE_BYTES {
+                break;
+            }
+            answer.push(portable);
+        }
+        Answer::State(answer)
     }
 }
 
@@ -405,7 +474,7 @@ fn walk(
     Ok(found)
 }
 
-/// [`NodeBackend::links_from`] for a root group that is sealed up to `sealed`.
+/// [`Prover::links_from`] for a root group that is sealed up to `sealed`.
 fn root_links(
     directory: &Directory,
     from: Epoch,

@@ -1,19 +1,20 @@
 //! Transaction simulation on a snapshot of the latest flushed state of each group involved.
 
-use super::state::value_view;
-use super::status::ended;
-use super::transactions::refused;
-use super::{NodeBackend, not_started, stopping};
+use super::errors::{not_started, refused, stopping};
+use super::ledgers::Ledgers;
+use super::tracker::{Tracker, ended};
+use super::views::value_view;
+use crate::ingress::signatures::Signatures;
 use crate::os::clock::Clock;
 use crate::remote::slot_moving;
 use crate::runtime::submission::Refused;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use witan_ledger::execute::keys;
-use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part_under};
-use witan_ledger::slot_of;
-use witan_ledger::{Directory, Entry, Stopped, Store as _};
+use witan_ledger::execute::{
+    PartOutcome, Simulated, TriedPart, groups_of, keys, put_together, try_part_under,
+};
+use witan_ledger::{Directory, Entry, Stopped, Store as _, slot_of};
 use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
 use witan_rpc::server::Trial;
@@ -28,23 +29,35 @@ use witan_types::{Genesis, GroupId, Key, Scheme, Signature, SignedTransaction, T
 const MAX_SIMULATIONS: usize = 2;
 
 /// Creates the semaphore that limits concurrent simulations.
-pub(crate) fn trials() -> Arc<Semaphore> {
+pub(super) fn trials() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(MAX_SIMULATIONS))
 }
 
 /// One group's simulation result, with the block it is based on.
 type PartAt = (GroupId, ReadPoint, TriedPart);
 
-impl NodeBackend {
-    pub(super) async fn simulate_trial(&self, trial: Trial) -> Result<SimulationView, RpcError> {
+/// Runs transactions without committing them.
+#[derive(Debug)]
+pub(crate) struct Simulator {
+    pub(super) ledgers: Arc<Ledgers>,
+    pub(super) tracker: Arc<Tracker>,
+    pub(super) signatures: Arc<Signatures>,
+    /// Limits concurrent simulations.
+    pub(super) trials: Arc<Semaphore>,
+}
+
+impl Simulator {
+    pub(crate) async fn simulate_trial(&self, trial: Trial) -> Result<SimulationView, RpcError> {
         let signed = Arc::new(self.check_trial(trial)?);
-        self.require_protocol(&signed.transaction)?;
-        let groups: BTreeSet<GroupId> = groups_of(&signed.transaction, |key| self.group_of(key)).collect();
-        let stores = groups.into_iter().map(|group| Ok((group, self.store(group)?.clone())));
+        self.ledgers.require_protocol(&signed.transaction)?;
+        let groups: BTreeSet<GroupId> =
+            groups_of(&signed.transaction, |key| self.ledgers.group_of(key)).collect();
+        let stores = groups.into_iter().map(|group| Ok((group, self.ledgers.store(group)?.clone())));
         let stores: Vec<(GroupId, LedgerStore)> = stores.collect::<Result<_, RpcError>>()?;
         let permit = Arc::clone(&self.trials).acquire_owned().await.map_err(|_| stopping())?;
-        let (tried, genesis, clock) = (Arc::clone(&signed), self.genesis.clone(), self.shared.clock.clone());
-        let directory = self.directory();
+        let (tried, genesis, clock) =
+            (Arc::clone(&signed), self.ledgers.genesis.clone(), self.ledgers.shared.clock.clone());
+        let directory = self.ledgers.directory();
         let parts = tokio::task::spawn_blocking(move || {
             // Hold the permit until the simulation ends, even if the client disconnects.
             let _permit = permit;
@@ -56,9 +69,9 @@ impl NodeBackend {
         let parts: Result<Vec<PartAt>, RpcError> = parts.await.map_err(|_| stopping())?;
         let parts = parts?;
         let is_held = |key: &Key| {
-            parts
-                .iter()
-                .any(|(group, point, _)| *group == self.group_of(key) && self.holds(*point, slot_of(key)))
+            parts.iter().any(|(group, point, _)| {
+                *group == self.ledgers.group_of(key) && self.ledgers.holds(*point, slot_of(key))
+            })
         };
         if !keys(&signed.transaction).all(|key| is_held(&key)) {
             return Err(slot_moving());
@@ -69,14 +82,14 @@ impl NodeBackend {
     /// Applies the stateless checks of a submission: the chain id and, if present, the signature.
     fn check_trial(&self, trial: Trial) -> Result<SignedTransaction, RpcError> {
         match trial {
-            Trial::Unsigned(transaction) if transaction.chain != self.chain => {
+            Trial::Unsigned(transaction) if transaction.chain != self.ledgers.chain => {
                 Err(refused(Refused::WrongChain))
             }
             // Execution ignores the signature, so a placeholder suffices.
             Trial::Unsigned(transaction) => {
                 Ok(SignedTransaction { transaction, signature: Signature([0; 64]) })
             }
-            Trial::Signed(signed) if signed.transaction.chain != self.chain => {
+            Trial::Signed(signed) if signed.transaction.chain != self.ledgers.chain => {
                 Err(refused(Refused::WrongChain))
             }
             Trial::Signed(signed) => {
@@ -99,10 +112,11 @@ impl NodeBackend {
             outcomes.insert(group, part.outcome);
         }
         // Its receipt stays with the shard that owned its first key then.
-        let simulated = match self.directory().has_moves() && self.traced(&signed.id()).is_some() {
-            true => Simulated::Repeated,
-            false => put_together(&signed.transaction, |key| self.group_of(key), outcomes),
-        };
+        let simulated =
+            match self.ledgers.directory().has_moves() && self.tracker.traced(&signed.id()).is_some() {
+                true => Simulated::Repeated,
+                false => put_together(&signed.transaction, |key| self.ledgers.group_of(key), outcomes),
+            };
         let (status, result) = outcome_view(simulated)?;
         if status != SimulatedState::Committed {
             writes.clear();

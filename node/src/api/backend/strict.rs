@@ -7,8 +7,10 @@ mod batcher;
 
 pub(crate) use batcher::StrictRead;
 
-use super::remote_groups::Found;
-use super::{NodeBackend, RETRY_AFTER_MS, stopping};
+use super::errors::{RETRY_AFTER_MS, stopping};
+use super::ledgers::Ledgers;
+use super::submitter::Submitter;
+use super::tracker::{Found, Tracker};
 use crate::remote::slot_moving;
 use batcher::{Batcher, Groups, ReadBatch};
 use futures::future::join_all;
@@ -24,7 +26,7 @@ use witan_replica::Origin;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{ManyValues, ReadPoint, ReadView, ScanItem, TransactionState, TxStatusView};
 use witan_rpc::{NoSnapshot, NotReady, RpcError};
-use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, Transaction};
+use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, SecretKey, Transaction};
 
 /// The lifetime of a strict read's transaction, which bounds its wait for locked keys.
 const LIFETIME: Duration = Duration::from_secs(5);
@@ -34,13 +36,13 @@ const GRACE: Duration = Duration::from_secs(5);
 pub(crate) const MAX_STRICT_READS: usize = 4_096;
 
 /// Batches incoming strict reads into transactions until the channel closes.
-pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mpsc::Receiver<StrictRead>) {
+pub(crate) async fn serve_strict_reads(reader: Arc<StrictReader>, mut reads: mpsc::Receiver<StrictRead>) {
     let (mut batcher, mut under_way) = (Batcher::default(), JoinSet::<Groups>::new());
     loop {
         let has_room = batcher.waiting() + under_way.len() < MAX_STRICT_READS;
         tokio::select! {
             read = reads.recv(), if has_room => match read {
-                Some(read) => batcher.add(Instant::now(), backend.groups_of(&read.keys), read),
+                Some(read) => batcher.add(Instant::now(), reader.groups_of(&read.keys), read),
                 None => return,
             },
             Some(ended) = under_way.join_next() => match ended {
@@ -53,11 +55,11 @@ pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mps
         while batcher.waiting() < MAX_STRICT_READS
             && let Ok(read) = reads.try_recv()
         {
-            batcher.add(Instant::now(), backend.groups_of(&read.keys), read);
+            batcher.add(Instant::now(), reader.groups_of(&read.keys), read);
         }
         for together in batcher.ready(Instant::now()) {
-            let backend = Arc::clone(&backend);
-            under_way.spawn(async move { backend.read_together(together).await });
+            let reader = Arc::clone(&reader);
+            under_way.spawn(async move { reader.read_together(together).await });
         }
     }
 }
@@ -70,8 +72,20 @@ async fn shards_read(instant: Option<Instant>) {
     }
 }
 
-impl NodeBackend {
-    pub(super) async fn read_strictly(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
+/// Reads through consensus, with transactions that this node signs.
+#[derive(Debug)]
+pub(crate) struct StrictReader {
+    pub(super) ledgers: Arc<Ledgers>,
+    pub(super) tracker: Arc<Tracker>,
+    pub(super) submitter: Arc<Submitter>,
+    /// The node's network identity key, which signs strict reads.
+    pub(super) node_key: SecretKey,
+    /// The channel to [`serve_strict_reads`].
+    pub(super) strict_reads: mpsc::Sender<StrictRead>,
+}
+
+impl StrictReader {
+    pub(crate) async fn read_strictly(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
         let (answer, told) = oneshot::channel();
         match self.strict_reads.try_send(StrictRead { keys, answer }) {
             Ok(()) => told.await.map_err(|_| stopping())?,
@@ -83,7 +97,7 @@ impl NodeBackend {
     }
 
     fn groups_of(&self, keys: &[Key]) -> Groups {
-        keys.iter().map(|key| self.group_of(key)).collect()
+        keys.iter().map(|key| self.ledgers.group_of(key)).collect()
     }
 
     /// Serves a batch with one transaction. On failure it retries each read separately, since the cause may affect only
@@ -114,26 +128,27 @@ impl NodeBackend {
     }
 
     async fn read_once(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
-        let transaction = self.read_of(keys).sign(&self.reader);
+        let transaction = self.read_of(keys).sign(&self.node_key);
         let timeout = LIFETIME.saturating_add(GRACE);
         let pooled = IdentifiedTransaction::from(transaction);
-        let group = self.coordinator_of(&pooled)?;
+        let group = self.ledgers.coordinator_of(&pooled)?;
         let (id, deadline) = (pooled.id(), Instant::now() + timeout);
         let direct = async {
-            if self.remote.has(group) {
-                return self.submit_remote(group, pooled, Wait::Committed, deadline).await;
+            if self.ledgers.remote.has(group) {
+                return self.submitter.submit_remote(group, pooled, Wait::Committed, deadline).await;
             }
-            let status = self.submit_to_owner(Origin::Local, pooled, Wait::Committed, deadline).await?;
+            let status =
+                self.submitter.submit_to_owner(Origin::Local, pooled, Wait::Committed, deadline).await?;
             // The key may have moved to a remote group since `group` was chosen.
-            match status.group.filter(|group| self.remote.has(*group)) {
-                Some(_) => self.find_anywhere(id).await.ok_or_else(slot_moving),
-                None => Ok(self.found_here(status)),
+            match status.group.filter(|group| self.ledgers.remote.has(*group)) {
+                Some(_) => self.tracker.find_anywhere(id).await.ok_or_else(slot_moving),
+                None => Ok(self.tracker.found_here(status)),
             }
         };
-        let found = self.following_moves(id, Wait::Committed, direct).await;
+        let found = self.tracker.following_moves(id, Wait::Committed, direct).await;
         match found {
             Ok(found) => reads_of(found),
-            Err(RpcError::WaitTimeout { .. }) if self.shared.is_stopping() => Err(stopping()),
+            Err(RpcError::WaitTimeout { .. }) if self.ledgers.shared.is_stopping() => Err(stopping()),
             Err(RpcError::WaitTimeout { .. }) if self.lacks_quorum(group) => {
                 let detail = format!("group {group} has no quorum, so it can't serve a strict read");
                 Err(RpcError::NotReady { reason: NotReady::NoQuorum, detail })
@@ -145,16 +160,16 @@ impl NodeBackend {
 
     /// Whether a hosted group currently lacks a quorum.
     fn lacks_quorum(&self, group: GroupId) -> bool {
-        self.shared.view(group).is_some_and(|view| !view.status.has_quorum)
+        self.ledgers.shared.view(group).is_some_and(|view| !view.status.has_quorum)
     }
 
     /// Builds the transaction that reads `keys`.
     fn read_of(&self, keys: Vec<Key>) -> Transaction {
-        let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms / 2;
+        let lifetime_ms = self.ledgers.genesis.parameters.max_tx_lifetime_ms / 2;
         let lifetime_ms = lifetime_ms.min(u64::try_from(LIFETIME.as_millis()).unwrap_or(u64::MAX));
         Transaction {
-            chain: self.chain,
-            signer: Account(self.reader.public()),
+            chain: self.ledgers.chain,
+            signer: Account(self.node_key.public()),
             salt: rand::random(),
             expires_at_ms: self.now_ms().saturating_add(lifetime_ms),
             checks: Vec::new(),
@@ -165,8 +180,8 @@ impl NodeBackend {
     /// Returns the later of the local clock and the latest block time, so that a slow clock cannot produce transactions
     /// that have already expired.
     fn now_ms(&self) -> u64 {
-        let blocks = self.shared.views().into_iter().map(|view| view.status.tip.time_ms);
-        blocks.fold(self.shared.clock.wall_ms(), u64::max)
+        let blocks = self.ledgers.shared.views().into_iter().map(|view| view.status.tip.time_ms);
+        blocks.fold(self.ledgers.shared.clock.wall_ms(), u64::max)
     }
 }
 

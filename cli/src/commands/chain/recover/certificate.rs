@@ -1,9 +1,10 @@
 //! The root group cannot execute approvals without a quorum, so operators sign a certificate that each node verifies.
 
 use super::{Session, Survey};
-use crate::commands::governance::{self, Goal, Node, Plan, Report, Status};
+use crate::commands::document::write_document;
+use crate::commands::governance::{self, Goal, Plan, Report, Status};
+use crate::commands::nodes::Node;
 use crate::commands::remote::failed;
-use crate::commands::state::write_document;
 use crate::error::CliError;
 use futures::future::join_all;
 use serde::Deserialize;

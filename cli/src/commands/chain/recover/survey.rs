@@ -1,7 +1,8 @@
 //! Collection of the planner's input: the nodes' reports, and what other operators have signed.
 
 use super::Session;
-use crate::commands::governance::{Node, Waiting};
+use crate::commands::governance::Waiting;
+use crate::commands::nodes::Node;
 use crate::commands::remote::failed;
 use crate::error::CliError;
 use std::time::Duration;

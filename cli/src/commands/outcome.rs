@@ -1,0 +1,54 @@
+//! A transaction's outcome as text.
+
+use crate::commands::text;
+use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView};
+
+/// One line on what became of it, and one for each read.
+pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
+    let mut text = status.status.name().to_owned();
+    if let Some(reason) = status.result.as_ref().and_then(|result| result.reason.as_ref()) {
+        text += &format!(": {reason}");
+    }
+    if let (Some(group), Some(height)) = (status.group, status.height) {
+        text += &format!(" in block {height} of group {group}");
+    }
+    if status.sealed {
+        text += ", sealed";
+    }
+    if status.applied && !status.phases.is_empty() {
+        text += ", and finished in every group";
+    }
+    if status.status == TransactionState::Accepted {
+        text +=
+            ": it is only in a mempool, which is not durable; it may still commit, fail, expire or be lost";
+    }
+    text += &format!("\ntransaction {}", status.tx_id);
+    for phase in &status.phases {
+        text += &format!("\n  group {}: {}", phase.group, describe_phase(phase));
+    }
+    for (index, read) in (0..).zip(status.result.iter().flat_map(|result| &result.reads)) {
+        let is_listed = status.proof.as_ref().is_some_and(|proof| proof.provisional_reads.contains(&index));
+        let label =
+            if is_listed || read.provisional == Some(true) { "provisional version" } else { "version" };
+        let value = read.value.as_ref().map_or("(absent)".to_owned(), |value| text::show_value(value, hex));
+        text += &format!("\n{} = {value}  ({label} {})", text::show(&read.key, hex), read.version);
+    }
+    text
+}
+
+/// What a group has done for a transaction that spans groups.
+fn describe_phase(phase: &PhaseView) -> String {
+    let (did, means) = match phase.phase {
+        Phase::Pending => ("began", "not decided yet"),
+        Phase::Committed => ("committed", "as the coordinator"),
+        Phase::Failed => ("failed", "no effect in any group"),
+        Phase::Aborted => ("aborted", "no effect in any group"),
+        Phase::Asked => ("asked", "no vote yet"),
+        Phase::Prepared => ("prepared", "its keys are locked until the decision"),
+        Phase::Refused => ("refused", "nothing is locked"),
+        Phase::Applied => ("applied", "visible"),
+        Phase::Released => ("released", "nothing is locked"),
+    };
+    let block = phase.height.map_or(String::new(), |height| format!(" in block {height}"));
+    format!("{did}{block} ({means})")
+}

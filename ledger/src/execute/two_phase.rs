@@ -1,0 +1,121 @@
+//! Two-phase commit over consensus. The owner of a transaction's first key coordinates it. Its chain is the coordinator's
+//! log, so no crash of a node blocks a transaction (Gray and Lamport, "Consensus on Transaction Commit", 2006, section 1).
+//!
+//! This file has what both roles do with their own part. Read `coordinator` next, then `participant`.
+
+mod coordinator;
+mod participant;
+
+pub(crate) use coordinator::PREPARE_BYTES;
+pub(super) use participant::Prepare;
+
+use super::group::Group;
+use super::runner::{Part, Runner, Stop};
+use crate::model::faults::PlantedFault;
+use crate::model::transaction::MAX_READ_BYTES;
+use crate::model::value::{FailureReason, Read};
+use crate::tables::channels::Channels;
+use crate::tables::coordinator::CoordinatorTable;
+use crate::tables::locks::{Holder, Outcome, Request};
+use crate::tables::participant::ParticipantTable;
+use crate::tables::routes::Routes;
+use witan_types::genesis::Parameters;
+use witan_types::{Key, Transaction, TxId};
+
+/// The reason for which a part could not be locked.
+enum LockFailure {
+    /// Another transaction holds or claims this key.
+    Conflict(Key),
+    /// There is no room for it now.
+    Full,
+    /// The transaction fails here.
+    Failed(FailureReason),
+}
+
+pub(super) struct TwoPhase<'a, 'v> {
+    pub(super) runner: Runner<'a, 'v>,
+    pub(super) coordinator: &'a mut CoordinatorTable,
+    pub(super) participant: &'a mut ParticipantTable,
+    pub(super) routes: &'a mut Routes,
+    pub(super) channels: &'a mut Channels,
+    pub(super) group: &'a Group,
+    pub(super) parameters: &'a Parameters,
+    /// The block's time; Unix milliseconds.
+    pub(super) now_ms: u64,
+}
+
+impl TwoPhase<'_, '_> {
+    /// Runs the mutants that act before a block's messages.
+    pub(super) fn run_early_mutants(&mut self) {
+        if self.group.planted.is(PlantedFault::ParticipantDecidesAlone) {
+            self.decide_alone();
+        }
+        if self.group.planted.is(PlantedFault::DeadlineBeforeVotes) {
+            self.settle_due();
+        }
+    }
+
+    /// Locks this group's part of a transaction, and returns its reads from a trial run. After a failure it holds no lock.
+    fn lock_part(
+        &mut self,
+        transaction: &Transaction,
+        holder: Holder,
+        since_ms: u64,
+    ) -> Result<Vec<Read>, LockFailure> {
+        self.runner.charge_attempt(transaction, holder.attempt).map_err(LockFailure::Failed)?;
+        self.runner.access.check_writes(transaction).map_err(LockFailure::Failed)?;
+        self.runner.evict_expired(transaction).map_err(LockFailure::Conflict)?;
+        let overflow = || LockFailure::Failed(FailureReason::Overflow);
+        let modes = self.runner.owned_modes(transaction).ok_or_else(overflow)?;
+        let committed = self.runner.committed(&modes);
+        let request = Request { holder, since_ms, expires_at_ms: transaction.expires_at_ms, modes };
+        let taken =
+            self.runner.locks.take(&request, &|key| committed.get(key).cloned().flatten(), self.now_ms);
+        if self.group.planted.is(PlantedFault::NoClaims) {
+            self.runner.locks.drop_claim(&holder.id);
+        }
+        match taken {
+            Ok(Outcome::Granted) => {}
+            Ok(Outcome::Conflict { key, .. }) => return Err(LockFailure::Conflict(key)),
+            Ok(Outcome::Impossible { reason, .. }) => {
+                return Err(LockFailure::Failed(self.runner.first_failure(transaction, Part::Owned, reason)));
+            }
+            Ok(Outcome::Full) | Err(_) => return Err(LockFailure::Full),
+        }
+        let tried = self.runner.run(transaction, Part::Owned, MAX_READ_BYTES);
+        self.runner.block.overlay.undo();
+        tried.map_err(|stop| {
+            self.runner.locks.release(&holder);
+            match stop {
+                Stop::Failed(reason) => LockFailure::Failed(reason),
+                Stop::Deferred => LockFailure::Full,
+            }
+        })
+    }
+
+    /// Applies a locked part. Since its trial run, its keys have changed only by compatible adds.
+    ///
+    /// # Panics
+    /// If it fails, which the locks must prevent.
+    fn apply_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<Read> {
+        match self.runner.run_ops(transaction, Part::Attempt(self.routes, id), MAX_READ_BYTES) {
+            Ok(reads) => reads,
+            Err(Stop::Failed(reason)) => {
+                panic!("a prepared transaction failed during its commit: {reason:?}")
+            }
+            Err(Stop::Deferred) => panic!("a prepared transaction ran out of capacity during its commit"),
+        }
+    }
+
+    /// Releases an attempt's locks, but claims the keys. If each attempt queued behind the newcomers, a transaction that spans
+    /// many groups would conflict in one of them every time.
+    fn yield_locks(&mut self, transaction: &Transaction, holder: Holder, since_ms: u64) {
+        self.runner.locks.release(&holder);
+        if self.group.planted.is(PlantedFault::NoClaims) {
+            return;
+        }
+        let Some(modes) = self.runner.owned_modes(transaction) else { return };
+        let request = Request { holder, since_ms, expires_at_ms: transaction.expires_at_ms, modes };
+        self.runner.locks.leave_claim(&request, self.now_ms);
+    }
+}

@@ -1,0 +1,22 @@
+//! The ledger before a block, as execution reads it.
+
+use crate::model::slots::SlotSet;
+use crate::model::value::Entry;
+use std::ops::ControlFlow;
+use witan_types::{Hash, Key};
+
+/// The state before a block, as execution reads it.
+pub trait StateView {
+    /// A key's entry.
+    fn entry(&self, key: &Key) -> Option<Entry>;
+}
+
+/// What slot moves read of the ledger before a block.
+pub(crate) trait LedgerView: StateView {
+    /// Calls `visit` for every key from `from` on with the size of its entry, in ascending order, until it breaks.
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>);
+    /// A hash of the entries in these slots.
+    fn digest(&self, slots: &SlotSet) -> Hash;
+    /// The latest expiry of an executed transaction. Nodes agree on it only if it has not passed.
+    fn latest_expiry_ms(&self) -> u64;
+}

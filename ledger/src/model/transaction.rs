@@ -1,0 +1,65 @@
+//! What follows from a transaction alone: its keys, its groups, and the size of its reads.
+
+use super::value::{Entry, Read};
+use std::borrow::Cow;
+use std::fmt::Debug;
+use witan_types::transaction::{MAX_CHECKS, MAX_OPS};
+use witan_types::{Check, GroupId, Key, Op, Transaction};
+
+/// The most keys that one transaction uses: one for each check and op, and the balance it pays from.
+pub const MAX_KEYS: usize = MAX_CHECKS + MAX_OPS + 1;
+/// The most bytes that the gets of one transaction may return, keys and versions included.
+pub const MAX_READ_BYTES: usize = 256 * 1024;
+/// The encoded size of a read without its key and entry: the key's length and the entry's tag.
+pub(crate) const READ_BYTES: usize = 5;
+
+/// The groups in which a transaction executes, as seen from one group.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Place {
+    /// In this group alone.
+    Here,
+    /// In this group as the coordinator, and in these others, in ascending order.
+    Across(Vec<GroupId>),
+    /// Another group owns its first key.
+    Elsewhere,
+}
+
+/// Every key that a transaction reads or writes, balances included.
+pub fn keys(transaction: &Transaction) -> impl Iterator<Item = Cow<'_, Key>> {
+    let checked = transaction.checks.iter().map(Check::key);
+    let pays = transaction.ops.iter().any(|op| matches!(op, Op::Transfer { .. }));
+    let payer = pays.then(|| Cow::Owned(Key::balance_of(&transaction.signer)));
+    let used = transaction.ops.iter().filter_map(|op| match op {
+        Op::Get { key }
+        | Op::Put { key, .. }
+        | Op::Delete { key }
+        | Op::Append { key, .. }
+        | Op::Add { key, .. }
+        | Op::PutExpiring { key, .. }
+        | Op::Renew { key, .. }
+        | Op::AddBounded { key, .. } => Some(Cow::Borrowed(key)),
+        Op::Transfer { to, .. } => Some(Cow::Owned(Key::balance_of(to))),
+        Op::Approve { .. } => None,
+    });
+    checked.chain(payer).chain(used)
+}
+
+/// The owner of each key of a transaction, so the first is its coordinator. An approval uses no key, and belongs to the
+/// root group.
+pub fn groups_of(
+    transaction: &Transaction,
+    owner: impl Fn(&Key) -> GroupId,
+) -> impl Iterator<Item = GroupId> {
+    let is_approval = |op: &Op| matches!(op, Op::Approve { .. });
+    let root = transaction.ops.iter().any(is_approval).then_some(GroupId::ROOT);
+    keys(transaction).map(move |key| owner(&key)).chain(root)
+}
+
+pub(crate) fn is_read_only(transaction: &Transaction) -> bool {
+    transaction.ops.iter().all(|op| matches!(op, Op::Get { .. }))
+}
+
+/// The encoded size of these reads.
+pub(crate) fn reads_size(reads: &[Read]) -> usize {
+    reads.iter().map(|read| READ_BYTES + read.key.0.len() + read.entry.as_ref().map_or(0, Entry::size)).sum()
+}

@@ -1,0 +1,168 @@
+//! This node's ledgers, with the checks that every request shares: who holds a key, and which heights may be served.
+
+mod ownership;
+mod recoveries;
+mod shards;
+
+pub(super) use ownership::across_moves;
+pub(super) use recoveries::lineage;
+
+use super::errors::{needs_protocol, not_started};
+use super::expensive::ExpensiveReads;
+use crate::remote::RemoteGroups;
+use crate::runtime::shared::{Shared, View};
+use crate::topology::Stores;
+use std::sync::Arc;
+use tokio::time::Instant;
+use witan_ledger::directory::Validator;
+use witan_ledger::execute::groups_of;
+use witan_ledger::{Directory, Store as _};
+use witan_rpc::parameter::At;
+use witan_rpc::view::ReadPoint;
+use witan_rpc::{NotReady, RpcError};
+use witan_storage::LedgerStore;
+use witan_types::{
+    ChainId, Genesis, GroupId, Height, IdentifiedTransaction, NodeId, PublicKey, ValidatorIndex,
+};
+
+/// What this node knows of each group. It depends on no other part of the backend.
+#[derive(Debug)]
+pub(crate) struct Ledgers {
+    pub(crate) node: NodeId,
+    /// The public validator keys.
+    pub(crate) keys: Vec<PublicKey>,
+    pub(crate) genesis: Genesis,
+    pub(crate) chain: ChainId,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) stores: Stores,
+    /// The groups that this node does not host.
+    pub(crate) remote: Arc<RemoteGroups>,
+    pub(crate) expensive: ExpensiveReads,
+}
+
+/// The lag in blocks beyond which a node counts as catching up.
+pub(super) const SYNCING_BLOCKS: u64 = 16;
+
+pub(super) fn is_syncing(view: &View) -> bool {
+    view.status.sealed_elsewhere > view.status.sealed.saturating_add(SYNCING_BLOCKS)
+}
+
+impl Ledgers {
+    pub(crate) fn store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
+        self.stores
+            .get(&group)
+            .ok_or_else(|| self.require_served(group).err().unwrap_or_else(|| self.remote.not_hosted(group)))
+    }
+
+    pub(crate) fn view(&self, group: GroupId) -> Result<Arc<View>, RpcError> {
+        if self.remote.has(group) {
+            return Err(self.remote.not_hosted(group));
+        }
+        let view = self.shared.view(group);
+        view.ok_or_else(|| RpcError::not_found(format!("group {group} on this node")))
+    }
+
+    /// Resolves `at` to a height and a block id.
+    pub(crate) fn point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
+        let store = self.store(group)?;
+        let tip = store.tip().ok_or_else(not_started)?;
+        let height = match at {
+            At::Latest => tip,
+            At::Sealed => store.sealed_tip(),
+            At::Height(height) if height > tip => return Err(RpcError::FutureHeight { height: tip }),
+            At::Height(height) => height,
+        };
+        let outcome = store
+            .outcome(height)
+            .ok_or_else(|| self.pruned_or(group, height, RpcError::not_found(format!("block {height}"))))?;
+        self.require_kept(group, height)?;
+        Ok(ReadPoint { group, height, block_id: outcome.block_id })
+    }
+
+    /// Fails if `height` is pruned. Call it after reading at that height, since pruning may pass it during the read.
+    pub(crate) fn require_retained(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        let oldest_height = self.store(group)?.floor();
+        if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
+    }
+
+    /// Withholds the result of a read that names no height, since a ledger is incomplete while a snapshot is installed.
+    pub(crate) fn unless_installing<T>(&self, result: Result<T, RpcError>) -> Result<T, RpcError> {
+        if self.shared.is_installing() {
+            return Err(RpcError::NotReady {
+                reason: NotReady::Syncing,
+                detail: "the node is installing a snapshot".into(),
+            });
+        }
+        result
+    }
+
+    /// Like `require_retained`, for a block's changes and lists. A ledger lacks them for the block of its snapshot.
+    pub(crate) fn require_changes(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        let oldest_height = self.store(group)?.oldest_changes();
+        if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
+    }
+
+    /// The error for data that is missing at `height`.
+    pub(crate) fn pruned_or(&self, group: GroupId, height: Height, error: RpcError) -> RpcError {
+        self.require_retained(group, height).err().unwrap_or(error)
+    }
+
+    pub(crate) fn validator_name(&self, node: &NodeId) -> Option<String> {
+        self.directory().validators().iter().find(|entry| entry.node == *node).map(|entry| entry.name.clone())
+    }
+
+    pub(crate) fn place(&self, node: &NodeId) -> Option<ValidatorIndex> {
+        self.directory().validators().iter().find(|entry| entry.node == *node).map(|entry| entry.place)
+    }
+
+    /// This node's index among all validators, if it is one.
+    pub(crate) fn own_place(&self) -> Option<ValidatorIndex> {
+        let is_own = |entry: &&Validator| entry.node == self.node && self.keys.contains(&entry.key);
+        self.directory().validators().iter().find(is_own).map(|entry| entry.place)
+    }
+
+    pub(crate) fn directory(&self) -> Arc<Directory> {
+        self.stores.topology.directory.get()
+    }
+
+    /// Rejects ops and checks that the network does not run yet, where no local mempool does. Members with an older
+    /// release would ban this node for forwarding them.
+    pub(crate) fn require_protocol(&self, transaction: &witan_types::Transaction) -> Result<(), RpcError> {
+        let needed = transaction.protocol();
+        let is_premature = transaction.action().is_none() && needed > self.directory().roster().protocol;
+        if is_premature { Err(self.unless_behind(needs_protocol(needed))) } else { Ok(()) }
+    }
+
+    /// Withholds a rejection that rests on the network's configuration while this node's copy of it may be outdated.
+    pub(crate) fn unless_behind(&self, rejection: RpcError) -> RpcError {
+        // An empty replica cannot tell how far behind it is until it hears from its group.
+        let views = self.shared.views();
+        if views
+            .iter()
+            .any(|view| is_syncing(view) || (view.status.tip.height == 0 && !view.status.has_quorum))
+        {
+            let detail = "the node is catching up, and can't tell whether the network admits the transaction";
+            return RpcError::NotReady { reason: NotReady::Syncing, detail: detail.into() };
+        }
+        rejection
+    }
+
+    /// Returns the group of a transaction's first key, which admits it and coordinates it if it is cross-shard.
+    pub(crate) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
+        let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
+        group.ok_or_else(|| RpcError::internal("the transaction touches no group"))
+    }
+
+    /// Waits for a block's seal; returns false if the deadline passes first.
+    pub(crate) async fn is_sealed_by(
+        &self,
+        group: GroupId,
+        height: Height,
+        deadline: Instant,
+    ) -> Result<bool, RpcError> {
+        let mut sealed = self.shared.sealed();
+        let reached = sealed.wait_for(|heights| heights.get(&group).is_some_and(|sealed| *sealed >= height));
+        Ok(self.store(group)?.sealed_tip() >= height
+            || matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_))))
+    }
+}

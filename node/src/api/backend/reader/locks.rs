@@ -1,0 +1,47 @@
+//! The query for locks held by cross-shard transactions.
+
+use super::Reader;
+use witan_ledger::locks::{Delta, Mode};
+use witan_ledger::records::reading::{self, LockPlace, StoredLock};
+use witan_rpc::RpcError;
+use witan_rpc::encoding::Blob;
+use witan_rpc::server::{LockNext, LockSlice};
+use witan_rpc::view::{LockMode, LockView};
+use witan_types::{GroupId, Key};
+
+/// The maximum number of transaction records scanned per page, including finished ones that hold no locks.
+const MAX_RECORDS: usize = 1_024;
+
+impl Reader {
+    pub(crate) fn read_locks(
+        &self,
+        group: GroupId,
+        from: Option<LockNext>,
+        limit: usize,
+    ) -> Result<LockSlice, RpcError> {
+        let from = from.map(|LockNext { record, key }| LockPlace { record: Key(record), key: Key(key) });
+        if from.as_ref().is_some_and(|from| !from.is_of_a_transaction()) {
+            return Err(RpcError::CursorInvalid);
+        }
+        let owns = |key: &Key| self.ledgers.group_of(key) == group;
+        let (locks, next) =
+            reading::locks(self.ledgers.store(group)?, &owns, from.as_ref(), limit, MAX_RECORDS);
+        let next = next.map(|LockPlace { record, key }| LockNext { record: record.0, key: key.0 });
+        Ok(LockSlice { items: locks.into_iter().map(view).collect(), next })
+    }
+}
+
+fn view(lock: StoredLock) -> LockView {
+    let (mode, delta) = match lock.mode {
+        Mode::Read => (LockMode::Read, None),
+        Mode::Write => (LockMode::Write, None),
+        Mode::Add(Delta::Up(amount)) | Mode::BoundedAdd { delta: Delta::Up(amount), .. } => {
+            (LockMode::Add, Some(amount.to_string()))
+        }
+        Mode::Add(Delta::Down(amount)) | Mode::BoundedAdd { delta: Delta::Down(amount), .. } => {
+            (LockMode::Add, Some(format!("-{amount}")))
+        }
+    };
+    let (key, since_height) = (Blob::from(lock.key.0), lock.since_height);
+    LockView { key, tx_id: lock.id, mode, delta, since_height, encoding: None }
+}

@@ -1,0 +1,78 @@
+//! Replacement of the whole ledger database, atomic under a crash at any point.
+//!
+//! The new database is built in a subfolder of the ledger's folder, which may itself be a mount point and cannot be
+//! renamed. Renaming that subfolder commits the restore. The files then change places in two repeatable phases, which
+//! the next opening finishes if they are interrupted.
+
+use crate::error::StorageError;
+use crate::files::{remove_if_present, rename_durably, sync_parent};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// The new database while it is built.
+pub(crate) const STAGING: &str = "restore-staging";
+/// The new database once it is complete, while the old files move out.
+pub(crate) const COMMITTED: &str = "restore-committed";
+/// The new database while its files move in.
+pub(crate) const INCOMING: &str = "restore-incoming";
+/// The old files until the new ones are in place.
+pub(crate) const OUTGOING: &str = "restore-outgoing";
+/// The folder of the databases that a restore or a state sync replaced. Only the operator deletes them.
+pub(crate) const REPLACED: &str = "replaced";
+
+/// Deletes an uncommitted restore, and finishes a committed one.
+pub(crate) fn recover(folder: &Path) -> Result<(), StorageError> {
+    let recovered = remove_if_present(&folder.join(STAGING)).and_then(|_| switch(folder, &mut || Ok(())));
+    recovered.map(drop).map_err(|error| StorageError::from_io(&error, folder))
+}
+
+/// Returns whether [`recover`] has files to move.
+pub(crate) fn is_switching(folder: &Path) -> bool {
+    [COMMITTED, INCOMING].iter().any(|name| folder.join(name).exists())
+}
+
+/// Moves a committed database into place. `step` runs before each change, so that tests can interrupt it.
+pub(crate) fn switch(folder: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<Option<PathBuf>> {
+    let [committed, incoming, outgoing] = [COMMITTED, INCOMING, OUTGOING].map(|name| folder.join(name));
+    if committed.exists() {
+        step()?;
+        fs::create_dir_all(&outgoing)?;
+        move_entries(folder, &outgoing, step)?;
+        step()?;
+        rename_durably(&committed, &incoming)?;
+    }
+    if !incoming.exists() {
+        return Ok(None);
+    }
+    move_entries(&incoming, folder, step)?;
+    let mut kept = None;
+    step()?;
+    if outgoing.exists() && fs::remove_dir(&outgoing).is_err() {
+        let target = unused_name(folder, "before-restore")?;
+        step()?;
+        rename_durably(&outgoing, &target)?;
+        kept = Some(target);
+    }
+    step()?;
+    fs::remove_dir(&incoming)?;
+    sync_parent(&incoming).map(|()| kept)
+}
+
+fn move_entries(from: &Path, to: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<()> {
+    for entry in fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()? {
+        let name = entry.file_name();
+        if ![COMMITTED, OUTGOING, REPLACED, "lost+found"].iter().any(|kept| name == *kept) {
+            step()?;
+            fs::rename(entry.path(), to.join(name))?;
+        }
+    }
+    fs::File::open(to)?.sync_all()?;
+    fs::File::open(from)?.sync_all()
+}
+
+pub(crate) fn unused_name(folder: &Path, prefix: &str) -> io::Result<PathBuf> {
+    let replaced = folder.join(REPLACED);
+    fs::create_dir_all(&replaced)?;
+    let mut names = (1..u32::MAX).map(|number| replaced.join(format!("{prefix}-{number}")));
+    names.find(|name| !name.exists()).ok_or_else(|| io::ErrorKind::AlreadyExists.into())
+}
