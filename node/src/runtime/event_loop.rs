@@ -137,6 +137,8 @@ impl EventLoop {
             self.step(GroupId::ROOT, event);
         }
         self.perform_actions();
+        // Reads are served from the published status, which alone says that a ledger is abandoned.
+        self.changed = true;
         self.publish();
     }
 

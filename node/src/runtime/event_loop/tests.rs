@@ -1,7 +1,8 @@
 use super::*;
 use crate::chaos::injector::Injector;
 use crate::run::flush;
-use crate::runtime::groups::tests::genesis;
+use crate::runtime::groups::Opening;
+use crate::runtime::groups::tests::{directory, genesis};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -206,6 +207,35 @@ fn messages_sent_on_shutdown_are_persisted_and_delivered() {
         };
         tokio::time::timeout(Duration::from_secs(30), frames).await.expect("the last words arrive");
     });
+}
+
+#[test]
+fn a_shard_is_published_as_abandoned_as_soon_as_it_is_added() {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let (own, _events) = network(&runtime, 2, Vec::new());
+    let folder = tempfile::tempdir().unwrap();
+    let (mut looping, _commands, _inbox) = event_loop(&own, folder.path());
+    let opening = Opening {
+        genesis: &genesis(),
+        directory: directory(),
+        home: folder.path(),
+        storage: &Storage::open(&folder.path().join("ledgers"), Options::default()).unwrap(),
+        config: &crate::config::Config::default(),
+        node: own.node(),
+        keys: &[],
+        now: looping.now(),
+    };
+    let [root, shard] = [GroupId::ROOT, GROUP].map(|id| opening.open(id).unwrap());
+    looping.add_group(GroupId::ROOT, root.group, root.effects);
+    looping.step(GroupId::ROOT, Event::WasAbandoned);
+    // No periodic publication is due, however slow the machine is.
+    (looping.changed, looping.published) = (false, Duration::MAX);
+
+    // After a restart, opening a ledger writes nothing.
+    looping.add_group(GROUP, shard.group, Effects::default());
+
+    let view = looping.shared.view(GROUP).expect("the shard is published");
+    assert!(view.status.abandoned.is_some());
 }
 
 /// A signed execution result of one block.
