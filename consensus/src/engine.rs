@@ -6,6 +6,7 @@
 
 pub use crate::verify::check_block;
 
+use crate::marks::Mark;
 use crate::statement::{Settled, Statement};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -352,6 +353,11 @@ pub trait Engine: Sized + Debug {
     /// The progress by which a host tells which statements are no longer needed.
     fn settled(&self) -> Settled {
         Settled::default()
+    }
+
+    /// This member's [mark](crate::marks). Without one, it takes no part in polls.
+    fn mark(&self) -> Option<Mark> {
+        None
     }
 
     /// Takes one input. Total: no input makes it fail or panic.

@@ -40,7 +40,7 @@
 //! share [`fetch`] and `tree.rs` (missing blocks and the block tree of the BFT engines), `chain.rs` (the log of the
 //! crash-fault engines), [`replication`] (the normal case of Paxos and primary-backup), `pacing.rs` (backoff and rate limits),
 //! [`fanout`] (vote collection in large groups), [`statement`] (what a host needs to skip surplus votes),
-//! `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
+//! [`marks`] (the rule for reads without a block), `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
 //!
 //! [`with_engine!`] registers the engines. [`kit`] tests any engine, and `examples/sequencer.rs` is a small one.
 
@@ -51,6 +51,7 @@ pub mod fanout;
 pub mod fetch;
 pub mod hotstuff;
 pub mod kit;
+pub mod marks;
 mod pacing;
 pub mod paxos;
 pub mod pbft;

@@ -4,6 +4,8 @@
 #[expect(dead_code, reason = "the example's main function")]
 mod sequencer;
 
+use crate::common::committee;
+use crate::common::polled::Polls;
 use proptest::prelude::*;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,6 +95,51 @@ fn primary_backup() -> Subject<PrimaryBackup> {
     Subject { commitments, ..Subject::default() }
 }
 
+/// Marks require every decided block through loss, delay and crashes. They are reached once the group has recovered, done
+/// more work and come to rest.
+fn polls_are_fresh_and_end<E: Engine + 'static>(subject: &Subject<E>, size: usize, seed: u64) {
+    let (mut cluster, polls) = Polls::cluster(subject, E::mark, size, seed);
+    cluster.run(2_000);
+    cluster.heal();
+    cluster.gains(5, 120_000);
+    cluster.set_work(false);
+    cluster.run(20_000);
+    polls.borrow().assert_fresh_and_reached(&cluster.chain);
+}
+
+/// The work ends amid the faults, and as many members stay down as the group tolerates. The other engines may then need one
+/// more block to reach their marks, as `marks.rs` shows.
+#[test]
+fn hotstuff_and_raft_reach_their_marks_without_new_work() {
+    fn check<E: Engine + 'static>(subject: &Subject<E>, seed: u16) {
+        let size = 2 + usize::from(seed % 4);
+        let (mut cluster, polls) = Polls::cluster(subject, E::mark, size, seed.into());
+        cluster.weather.crash_once_in = 60;
+        cluster.run(50 + 3 * usize::from(seed));
+        cluster.set_work(false);
+        cluster.heal();
+        (0..committee::<E>(size, subject.scheme).max_faulty()).for_each(|member| cluster.stop(member));
+        cluster.run(5_000);
+        polls.borrow().assert_fresh_and_reached(&cluster.chain);
+    }
+    for seed in 0..200 {
+        check(&hotstuff(), seed);
+        check(&raft(), seed);
+    }
+}
+
+#[test]
+fn random_runs_find_a_stale_read_if_marks_are_decided_heights() {
+    fn finds<E: Engine + 'static>(subject: &Subject<E>) {
+        let (mut cluster, polls) = Polls::cluster(subject, |it| Some(it.status().decided), 4, 1);
+        cluster.run(4_000);
+        assert!(polls.borrow().stale_read().is_some(), "{subject:?}");
+    }
+    finds(&pbft());
+    finds(&raft());
+    finds(&paxos());
+}
+
 macro_rules! laws {
     ($($module:ident = $engine:ident),+) => {$(
         mod $module {
@@ -109,6 +156,11 @@ macro_rules! laws {
                 #[test]
                 fn falls_silent_without_work(seed: u64, size in 1_usize..8) {
                     $engine().falls_silent_without_work(size, seed);
+                }
+
+                #[test]
+                fn marks_require_every_decided_block_and_are_reached_at_rest(seed: u64, size in 1_usize..8) {
+                    polls_are_fresh_and_end(&$engine(), size, seed);
                 }
 
                 #[test]

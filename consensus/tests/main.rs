@@ -18,6 +18,7 @@ mod hotstuff_liar;
 mod hotstuff_stories;
 mod hotstuff_vectors;
 mod laws;
+mod marks;
 mod models;
 mod paxos_stories;
 mod pbft_collection;

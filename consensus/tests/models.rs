@@ -2,6 +2,7 @@
 //! lets an adversary do everything else. Where a simulation samples, a model of a few members and rounds is exhausted.
 //!
 //! A model that sees nothing would pass as well, so each also runs with rules broken one by one, and must find the fork.
+//! The engines' models also check the rule of strict reads ([`polls`]), and must find a stale read under its mutants.
 //!
 //! ```sh
 //! cargo test -p witan-consensus --test all models -- --nocapture             # prints how many states there are
@@ -13,6 +14,7 @@ pub mod hotstuff;
 pub mod paxos;
 pub mod pbft;
 pub mod pbft_window;
+pub mod polls;
 pub mod primary_backup;
 pub mod raft;
 
@@ -20,7 +22,7 @@ use stateright::{Checker, Model};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Name of the one property that must always hold.
+/// Name of the property that must hold in every model.
 pub const AGREEMENT: &str = "no two conflicting blocks are final";
 
 /// Whether to explore the larger setting, which takes minutes.
@@ -49,9 +51,31 @@ where
     M::State: Clone + Debug + Hash + Send + Sync + PartialEq,
     M::Action: Clone + Debug + Send + Sync + PartialEq,
 {
-    let fork = stateright::HasDiscoveries::AnyOf([AGREEMENT].into());
-    let checker = model.checker().threads(2).symmetry_fn(representative).finish_when(fork).spawn_dfs().join();
-    let path = checker.discovery(AGREEMENT).unwrap_or_else(|| panic!("{name}: the model sees no fork"));
+    violates(AGREEMENT, name, model, representative);
+}
+
+/// Looks for a stale read, and shows the way to it.
+pub fn reads_stale<M>(name: &str, model: M, representative: fn(&M::State) -> M::State)
+where
+    M: Model + Send + Sync + 'static,
+    M::State: Clone + Debug + Hash + Send + Sync + PartialEq,
+    M::Action: Clone + Debug + Send + Sync + PartialEq,
+{
+    violates(polls::FRESH, name, model, representative);
+}
+
+/// Looks for a counterexample to a property, and shows it.
+pub fn violates<M>(property: &'static str, name: &str, model: M, representative: fn(&M::State) -> M::State)
+where
+    M: Model + Send + Sync + 'static,
+    M::State: Clone + Debug + Hash + Send + Sync + PartialEq,
+    M::Action: Clone + Debug + Send + Sync + PartialEq,
+{
+    let found = stateright::HasDiscoveries::AnyOf([property].into());
+    let checker =
+        model.checker().threads(2).symmetry_fn(representative).finish_when(found).spawn_dfs().join();
+    let path = checker.discovery(property).unwrap_or_else(|| panic!("{name}: \"{property}\" still holds"));
     let steps: Vec<String> = path.into_actions().iter().map(|action| format!("{action:?}")).collect();
-    println!("{name}: forks after {} states, by {}", checker.unique_state_count(), steps.join("; "));
+    let states = checker.unique_state_count();
+    println!("{name}: \"{property}\" fails after {states} states, by {}", steps.join("; "));
 }

@@ -108,6 +108,7 @@ use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verdict, Verified,
 };
 use crate::fanout::{Backoff, Fanout};
+use crate::marks::Mark;
 use crate::pacing::Doubts;
 use crate::planted::Planted;
 use crate::statement::{Settled, Statement};
@@ -241,6 +242,10 @@ impl Engine for HotStuff {
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        Some(self.state.promises.one_chain_round)
     }
 
     fn status(&self) -> EngineStatus {

@@ -49,6 +49,7 @@ pub use rules::Ballot;
 use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Verified, WriteAheadRules,
 };
+use crate::marks::Mark;
 use crate::planted::Planted;
 use crate::replication::{self, Heard, Promised, Replication};
 use pacemaker::Pacemaker;
@@ -137,6 +138,10 @@ impl Engine for Paxos {
             Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) => {}
         }
         self.settle()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        Some(self.log.acceptor.last().height)
     }
 
     fn status(&self) -> EngineStatus {

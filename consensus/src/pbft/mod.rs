@@ -122,6 +122,7 @@ use crate::engine::{
 };
 use crate::fanout::{Backoff, Fanout};
 use crate::fetch::Fetching;
+use crate::marks::Mark;
 use crate::pacing::{Doubts, RateLimit};
 use crate::planted::Planted;
 use crate::statement::{Settled, Statement};
@@ -276,6 +277,11 @@ impl Engine for Pbft {
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        let committed = self.promises.slots.iter().rfind(|(_, slot)| slot.commit.is_some());
+        Some(committed.map_or(0, |(height, _)| *height).max(self.decided.height))
     }
 
     fn status(&self) -> EngineStatus {

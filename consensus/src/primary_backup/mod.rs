@@ -10,7 +10,7 @@
 //! view that lacks the suspects and has the reporter as its primary, and the host passes that in once it is sealed.
 //!
 //! The new primary promises a ballot of the new view, and proposes its log again. From then on it refuses the old primary, which
-//! therefore can decide nothing. Strict reads are transactions, so it cannot serve those either.
+//! therefore can decide nothing. It cannot serve strict reads either, which poll all members of its view.
 //!
 //! Views only shrink. The root group adds members by a new epoch.
 //!
@@ -39,6 +39,7 @@ use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Suspicion, Tick, Verified,
     WriteAheadRules,
 };
+use crate::marks::Mark;
 use crate::pacing::Countdown;
 use crate::planted::Planted;
 use crate::replication::message::MAX_MESSAGE_BYTES;
@@ -145,6 +146,10 @@ impl Engine for PrimaryBackup {
             Input::Timeout(_) | Input::View(_) | Input::Leaving | Input::Collectors(_) => {}
         }
         self.settle()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        (!self.has_resigned).then(|| self.log.acceptor.last().height)
     }
 
     fn status(&self) -> EngineStatus {

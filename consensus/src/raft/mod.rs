@@ -103,6 +103,7 @@ pub use state::Record;
 use crate::engine::{
     Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verified,
 };
+use crate::marks::Mark;
 use crate::pacing::RateLimit;
 use crate::planted::Planted;
 use election::Votes;
@@ -211,6 +212,10 @@ impl Engine for Raft {
             Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) => {}
         }
         self.settle()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        Some(self.log.last().height)
     }
 
     fn status(&self) -> EngineStatus {

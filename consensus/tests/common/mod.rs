@@ -1,6 +1,7 @@
 //! Helpers that the integration tests share.
 pub mod hotstuff;
 pub mod pbft;
+pub mod polled;
 pub mod raft;
 pub mod stage;
 pub mod twins;

@@ -10,10 +10,12 @@
 //! - A time-out certificate carries the lowest maximum that any quorum of time-outs allows, and a time-out the lowest
 //!   certificate that the rules allow: a higher one forbids more and allows nothing.
 
-use super::{AGREEMENT, forks, holds, is_soak};
+use super::polls::{Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
 use stateright::{Model, Property};
 use std::fmt::{self, Debug, Formatter};
 use witan_consensus::hotstuff::rules::{self, Link, Promises, TimeoutReport};
+use witan_consensus::marks::Mark;
 use witan_types::{BlockId, Hash};
 
 /// Honest members.
@@ -59,6 +61,11 @@ impl Member {
         Promises { last_voted_round, one_chain_round, highest_timeout_round }
     }
 
+    /// `one_chain_round`.
+    fn lock(&self) -> u64 {
+        self.promises[1].into()
+    }
+
     fn promise(&mut self, promises: Promises) {
         let Promises { last_voted_round, one_chain_round, highest_timeout_round } = promises;
         let parts = [last_voted_round, one_chain_round, highest_timeout_round];
@@ -71,6 +78,8 @@ struct State {
     members: [Member; HONEST],
     /// Each block that some honest member voted for, with its parent.
     parents: [[Option<Id>; MAX_BLOCKS]; MAX_ROUNDS],
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -101,6 +110,7 @@ struct Jolteon {
     /// Blocks that honest members may meet in a round.
     blocks: usize,
     broken: Option<Broken>,
+    mistake: Option<Mistake>,
 }
 
 fn round_of(id: Id) -> u64 {
@@ -125,7 +135,7 @@ impl State {
         self.count(|member| member.ordered[round - 1][block]) >= ENOUGH
     }
 
-    fn blocks(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
+    fn blocks(&self) -> impl DoubleEndedIterator<Item = (usize, usize)> + '_ {
         let all = (1..=MAX_ROUNDS).flat_map(|round| (0..MAX_BLOCKS).map(move |block| (round, block)));
         all.filter(|(round, block)| self.parents[round - 1][*block].is_some())
     }
@@ -233,6 +243,49 @@ impl Jolteon {
     }
 }
 
+impl Polled for Jolteon {
+    fn is_polled(&self) -> bool {
+        self.broken.is_none()
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    fn marks(&self, state: &State) -> Marks {
+        let [a, b, c] = &state.members;
+        let Some(mistake) = self.mistake.filter(|it| *it != Mistake::TooFewMarks) else {
+            return [a.lock(), b.lock(), c.lock()];
+        };
+        [a, b, c].map(|it| {
+            let rounds = state.blocks().filter_map(|id @ (round, block)| match mistake {
+                Mistake::OrderVoteKeepsMark => it.voted[round - 1][block].then(|| round_of(state.parent(id))),
+                Mistake::VoteKeepsMark => it.ordered[round - 1][block].then_some(round as u64),
+                // It has decided what is final below its lock. Order certificates have yet to arrive.
+                _ => Some(round as u64).filter(|round| *round < it.lock() && self.is_final(state, id)),
+            });
+            rounds.max().unwrap_or(0)
+        })
+    }
+
+    /// The lock is durable, and only rises.
+    fn floors(&self, state: &State) -> Marks {
+        self.marks(state)
+    }
+
+    fn required(&self, _: &State, answers: Marks) -> Option<Mark> {
+        self.required_with_liar(answers)
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        round_of(state.blocks().rfind(|id| self.is_final(state, *id)))
+    }
+}
+
 impl Model for Jolteon {
     type State = State;
     type Action = Step;
@@ -292,11 +345,12 @@ impl Model for Jolteon {
                 it.promise(rules::after_timeout(it.promises(), round as u64));
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Jolteon>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |model: &Jolteon, state: &State| model.agrees(state)),
             Property::sometimes("a block is final by order votes", |_: &Jolteon, state: &State| {
                 state.blocks().any(|id| state.is_ordered(id))
@@ -312,7 +366,7 @@ impl Model for Jolteon {
                 let parents = certified.iter().flatten().map(|id| state.parent(*id));
                 parents.filter(Option::is_none).count() > 1
             }),
-        ]
+        ])
     }
 }
 
@@ -349,7 +403,7 @@ impl State {
 }
 
 fn setting(rounds: usize, blocks: usize, broken: Option<Broken>) -> Jolteon {
-    Jolteon { rounds, blocks, broken }
+    Jolteon { rounds, blocks, broken, mistake: None }
 }
 
 /// Four rounds, the fewest in which every mistake can show.
@@ -408,4 +462,13 @@ fn hotstuff_forks_if_a_vote_forgets_its_lock() {
 #[test]
 fn that_an_order_vote_ends_voting_below_it_is_only_defence_in_depth() {
     never_forks("HotStuff, voting below order votes", Some(Broken::VoteBelowOrderVote));
+}
+
+#[test]
+fn hotstuff_reads_are_stale_under_each_mistake() {
+    use Mistake::{DecidedMarks, OrderVoteKeepsMark, TooFewMarks, VoteKeepsMark};
+    for mistake in [DecidedMarks, TooFewMarks, OrderVoteKeepsMark, VoteKeepsMark] {
+        let model = Jolteon { mistake: Some(mistake), ..setting(2, 1, None) };
+        reads_stale(&format!("HotStuff, {mistake:?}"), model, representative);
+    }
 }

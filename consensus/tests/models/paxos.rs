@@ -3,8 +3,10 @@
 //! Leaders are separate from acceptors, and every message stays deliverable for good, which covers loss, delay and duplication.
 //! Acceptors keep their state in a crash, and a crashed leader just stops, so crashes add no states.
 
-use super::{AGREEMENT, forks, holds, is_soak};
+use super::polls::{FALLS, Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
 use stateright::{Model, Property};
+use witan_consensus::marks::{self, Mark};
 use witan_consensus::paxos::{Ballot, rules};
 use witan_consensus::replication::rules as phase_two;
 use witan_types::ValidatorIndex;
@@ -43,6 +45,8 @@ struct State {
     acceptors: [Acceptor; 3],
     /// Each ballot's proposals, once it has finished phase one.
     proposed: [Option<Chain>; MAX_BALLOTS],
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 /// Ballots are indices here, and count from 1 in the state.
@@ -58,6 +62,7 @@ struct Paxos {
     ballots: usize,
     heights: usize,
     broken: Option<Broken>,
+    mistake: Option<Mistake>,
 }
 
 fn number(index: usize) -> u8 {
@@ -73,6 +78,11 @@ pub fn extend(chain: &mut Chain, heights: usize, index: usize) -> Option<()> {
     let height = chain[..heights].iter().position(|id| *id == 0)?;
     chain[height] = chain[0] * 8 + number(index);
     Some(())
+}
+
+/// The height of a chain's last block.
+pub fn last_height(chain: &Chain) -> Mark {
+    chain.iter().map(|id| Mark::from(*id > 0)).sum()
 }
 
 /// Whether chosen prefixes are chains, and agree.
@@ -128,6 +138,12 @@ impl Paxos {
 }
 
 impl State {
+    /// The number of blocks that two of the three acceptors have accepted under a ballot.
+    fn accepted_by_majority(&self, index: usize) -> u8 {
+        let [a, b, c] = self.acceptors.each_ref().map(|it| it.accepted[index]);
+        c.clamp(a.min(b), a.max(b))
+    }
+
     fn chosen(&self) -> Vec<&[u8]> {
         let length = |index: usize| {
             phase_two::chosen(&self.acceptors.map(|it| it.accepted[index].into()), QUORUM).unwrap()
@@ -135,6 +151,53 @@ impl State {
         let chains =
             self.proposed.iter().enumerate().filter_map(|(index, chain)| Some((index, chain.as_ref()?)));
         chains.map(|(index, chain)| &chain[..usize::try_from(length(index)).unwrap()]).collect()
+    }
+}
+
+impl Polled for Paxos {
+    fn is_polled(&self) -> bool {
+        self.broken.is_none()
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    fn marks(&self, state: &State) -> Marks {
+        std::array::from_fn(|acceptor| match self.mistake {
+            // Acceptors take turns to lead. A leader knows at once what its ballot chose, and has yet to tell the others.
+            Some(Mistake::DecidedMarks) => {
+                let led = (acceptor..self.ballots).step_by(3);
+                led.map(|index| state.accepted_by_majority(index).into()).max().unwrap_or(0)
+            }
+            _ => last_height(&state.acceptors[acceptor].log.0),
+        })
+    }
+
+    /// The chosen blocks that it accepted under a ballot that chose them.
+    fn floors(&self, state: &State) -> Marks {
+        let chosen: [u8; MAX_BALLOTS] = std::array::from_fn(|index| state.accepted_by_majority(index));
+        let floor =
+            |it: &Acceptor| (0..MAX_BALLOTS).map(|at| it.accepted[at].min(chosen[at])).fold(0, u8::max);
+        state.acceptors.each_ref().map(|it| floor(it).into())
+    }
+
+    fn required(&self, state: &State, answers: Marks) -> Option<Mark> {
+        let mut leaders = (0..self.ballots).rev().filter(|index| state.proposed[*index].is_some());
+        let trusted = match self.mistake {
+            Some(Mistake::TrustsNewLeader) => leaders.next(),
+            Some(Mistake::TrustsDeposedLeader) => leaders.nth(1),
+            _ => return marks::required(answers, self.marks_needed(QUORUM)),
+        };
+        trusted.map(|index| state.accepted_by_majority(index).into())
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        state.chosen().iter().map(|ids| ids.len() as Mark).max().unwrap_or(0)
     }
 }
 
@@ -175,11 +238,12 @@ impl Model for Paxos {
                 self.accept(&mut state.acceptors[acceptor], ballot, last.proposed[ballot]?)?
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Paxos>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |_: &Paxos, state: &State| agree(&state.chosen())),
             Property::sometimes(
                 "a later ballot chooses a whole chain of the first",
@@ -191,7 +255,12 @@ impl Model for Paxos {
                         .any(|ids| ids.len() == model.heights && ids.iter().all(|id| id % 8 == 1))
                 },
             ),
-        ]
+            Property::sometimes(FALLS, |model: &Paxos, state: &State| {
+                let is_cut = |it: &Acceptor| it.accepted.iter().any(|n| last_height(&it.log.0) < (*n).into());
+                // A log of one block is never shortened.
+                model.heights == 1 || (state.acceptors.iter().any(is_cut) && model.newest_final(state) > 0)
+            }),
+        ])
     }
 }
 
@@ -201,13 +270,17 @@ fn representative(state: &State) -> State {
     sorted
 }
 
+fn setting(ballots: usize, heights: usize) -> Paxos {
+    Paxos { ballots, heights, broken: None, mistake: None }
+}
+
 #[test]
 fn paxos_never_forks() {
     if is_soak() {
-        holds("Paxos, 4 ballots, 2 blocks", Paxos { ballots: 4, heights: 2, broken: None }, representative);
+        holds("Paxos, 4 ballots, 2 blocks", setting(4, 2), representative);
     }
-    holds("Paxos, 3 ballots, 2 blocks", Paxos { ballots: 3, heights: 2, broken: None }, representative);
-    holds("Paxos, 4 ballots, 1 block", Paxos { ballots: 4, heights: 1, broken: None }, representative);
+    holds("Paxos, 3 ballots, 2 blocks", setting(3, 2), representative);
+    holds("Paxos, 4 ballots, 1 block", setting(4, 1), representative);
 }
 
 #[test]
@@ -226,8 +299,17 @@ fn paxos_forks_without_any_one_rule() {
         let (ballots, heights) = if broken == KeepsOldBallot { (4, 1) } else { (3, 2) };
         forks(
             &format!("Paxos, {broken:?}"),
-            Paxos { ballots, heights, broken: Some(broken) },
+            Paxos { broken: Some(broken), ..setting(ballots, heights) },
             representative,
         );
+    }
+}
+
+#[test]
+fn paxos_reads_are_stale_under_each_mistake() {
+    use Mistake::{DecidedMarks, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader};
+    for mistake in [DecidedMarks, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader] {
+        let model = Paxos { mistake: Some(mistake), ..setting(2, 1) };
+        reads_stale(&format!("Paxos, {mistake:?}"), model, State::clone);
     }
 }

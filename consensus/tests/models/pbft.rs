@@ -8,10 +8,12 @@
 //!   enters a new view by whichever quorum of reports suits the adversary, not the same for all.
 //! - Whoever may give a view up does so at any time; certificates arrive at any time.
 
-use super::{AGREEMENT, forks, holds, is_soak};
+use super::polls::{FLOORS, Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, is_soak, reads_stale, violates};
 use stateright::{Model, Property};
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Formatter};
+use witan_consensus::marks::Mark;
 use witan_consensus::pbft::rules::{self, Link, Point, Prepared, Report};
 use witan_types::{BlockId, Hash, Height};
 
@@ -66,6 +68,8 @@ struct Member {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct State {
     members: [Member; HONEST],
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -186,6 +190,7 @@ struct Pbft {
     /// Honest members who ever do anything: two suffice for quorums with the liar.
     active: usize,
     broken: Option<Broken>,
+    mistake: Option<Mistake>,
 }
 
 impl Pbft {
@@ -335,12 +340,54 @@ impl Pbft {
     }
 }
 
+impl Polled for Pbft {
+    fn is_polled(&self) -> bool {
+        self.broken.is_none()
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    fn marks(&self, state: &State) -> Marks {
+        state.members.each_ref().map(|it| {
+            let views = match self.mistake {
+                Some(Mistake::DecidedMarks) => &[],
+                Some(Mistake::CurrentViewOnly) => std::slice::from_ref(&it.committed[usize::from(it.view)]),
+                _ => &it.committed[..],
+            };
+            // A higher block has a higher ID.
+            height(views.iter().flatten().copied().fold(it.decided, Id::max)) as Mark
+        })
+    }
+
+    /// Nobody restarts here. [`super::pbft_window`] has marks that fall.
+    fn floors(&self, state: &State) -> Marks {
+        self.marks(state)
+    }
+
+    fn required(&self, _: &State, answers: Marks) -> Option<Mark> {
+        self.required_with_liar(answers)
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        self.blocks().filter(|id| state.is_final(*id)).max().map_or(0, height) as Mark
+    }
+}
+
 impl Model for Pbft {
     type State = State;
     type Action = Step;
 
     fn init_states(&self) -> Vec<State> {
-        vec![State { members: [Member { entered: true, ..Member::default() }; HONEST] }]
+        vec![State {
+            members: [Member { entered: true, ..Member::default() }; HONEST],
+            has_floor_fallen: false,
+        }]
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
@@ -395,11 +442,12 @@ impl Model for Pbft {
                 (it.view, it.entered, it.start, it.chosen) = (view, true, start, chosen);
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Pbft>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |model: &Pbft, state: &State| model.agrees(state)),
             Property::sometimes("the last height is final", |model: &Pbft, state: &State| {
                 model.finals(state).into_iter().any(|id| height(id) == model.heights)
@@ -423,7 +471,7 @@ impl Model for Pbft {
                     state.count(other) >= ENOUGH
                 },
             ),
-        ]
+        ])
     }
 }
 
@@ -435,7 +483,7 @@ fn representative(state: &State) -> State {
 }
 
 fn setting(heights: usize, views: u8, active: usize, broken: Option<Broken>) -> Pbft {
-    Pbft { heights, views, active, broken }
+    Pbft { heights, views, active, broken, mistake: None }
 }
 
 fn forks_if(broken: Broken) {
@@ -480,4 +528,20 @@ fn pbft_forks_if_blocks_are_prepared_on_others_than_the_accepted() {
 #[test]
 fn pbft_forks_if_members_go_on_in_a_view_they_gave_up() {
     forks_if(Broken::StayInViewGivenUp);
+}
+
+fn mistaken(mistake: Mistake) -> Pbft {
+    Pbft { mistake: Some(mistake), ..setting(1, 2, 3, None) }
+}
+
+#[test]
+fn pbft_reads_are_stale_under_each_mistake() {
+    for mistake in [Mistake::DecidedMarks, Mistake::TooFewMarks, Mistake::CurrentViewOnly] {
+        reads_stale(&format!("PBFT, {mistake:?}"), mistaken(mistake), representative);
+    }
+}
+
+#[test]
+fn a_floor_that_a_view_change_lowers_is_noticed() {
+    violates(FLOORS, "PBFT, CurrentViewOnly", mistaken(Mistake::CurrentViewOnly), representative);
 }

@@ -8,9 +8,11 @@
 //! All three honest members act, which [`super::pbft`] cannot exhaust for two heights. In exchange, members change views
 //! together and leaders do not equivocate; that model covers both.
 
-use super::{AGREEMENT, forks, holds};
+use super::polls::{FALLS, FLOORS, Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, reads_stale, violates};
 use stateright::{Model, Property};
 use std::collections::BTreeSet;
+use witan_consensus::marks::Mark;
 use witan_consensus::pbft::rules::{self, Link, Point, Prepared, Report};
 use witan_types::{BlockId, Hash, Height};
 
@@ -60,6 +62,14 @@ struct Member {
     commits: [Option<Certificate>; HEIGHTS],
 }
 
+impl Member {
+    /// The highest height with a commit of `oldest` or a later view, or 0.
+    fn committed_since(&self, oldest: u8) -> usize {
+        let counts = |commit: &Option<Certificate>| commit.is_some_and(|(view, _)| view >= oldest);
+        self.commits.iter().rposition(counts).map_or(0, |index| index + 1)
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct State {
     view: u8,
@@ -72,6 +82,8 @@ struct State {
     commits: [usize; HEIGHTS],
     certificates: BTreeSet<Certificate>,
     finals: BTreeSet<Id>,
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 impl State {
@@ -100,6 +112,7 @@ struct Pbft {
     votes_beyond: bool,
     /// A report that is too long is truncated, not withheld.
     truncates: bool,
+    mistake: Option<Mistake>,
 }
 
 impl Pbft {
@@ -173,6 +186,42 @@ impl Pbft {
     }
 }
 
+impl Polled for Pbft {
+    fn is_polled(&self) -> bool {
+        !self.truncates
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    fn marks(&self, state: &State) -> Marks {
+        let oldest = match self.mistake {
+            Some(Mistake::DecidedMarks) => VIEWS,
+            Some(Mistake::CurrentViewOnly) => state.view,
+            _ => 0,
+        };
+        state.members.each_ref().map(|it| it.committed_since(oldest).max(height(it.decided)) as Mark)
+    }
+
+    /// The mark after a restart.
+    fn floors(&self, state: &State) -> Marks {
+        state.members.each_ref().map(|it| it.committed_since(0).max(it.stable) as Mark)
+    }
+
+    fn required(&self, _: &State, answers: Marks) -> Option<Mark> {
+        self.required_with_liar(answers)
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        state.finals.last().map_or(0, |id| height(*id)) as Mark
+    }
+}
+
 impl Model for Pbft {
     type State = State;
     type Action = Step;
@@ -231,11 +280,12 @@ impl Model for Pbft {
                 state.members.iter_mut().for_each(|it| it.prepared = Default::default());
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Pbft>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |_: &Pbft, state: &State| {
                 let top = state.finals.last().copied().unwrap_or(0);
                 state.finals.iter().all(|id| ancestor(top, height(*id)) == *id)
@@ -252,7 +302,12 @@ impl Model for Pbft {
             Property::sometimes("the last view decides the last height", |_: &Pbft, state: &State| {
                 state.view + 1 == VIEWS && state.commits[HEIGHTS - 1] == ENOUGH
             }),
-        ]
+            Property::sometimes(FALLS, |model: &Pbft, state: &State| {
+                let restarted = |member: usize| model.next_state(state, Step::Restart { member }).unwrap();
+                let (marks, floors) = (model.marks(state), model.floors(state));
+                (0..HONEST).any(|it| marks[it] > floors[it] && model.marks(&restarted(it))[it] < marks[it])
+            }),
+        ])
     }
 }
 
@@ -263,7 +318,7 @@ fn representative(state: &State) -> State {
     state
 }
 
-const CORRECT: Pbft = Pbft { votes_beyond: false, truncates: false };
+const CORRECT: Pbft = Pbft { votes_beyond: false, truncates: false, mistake: None };
 
 #[test]
 fn pbft_with_a_small_window_never_forks() {
@@ -277,5 +332,19 @@ fn pbft_with_votes_beyond_the_window_on_record_never_forks() {
 
 #[test]
 fn pbft_forks_if_members_vote_beyond_what_they_report() {
-    forks("PBFT, VoteBeyondWindow", Pbft { votes_beyond: true, truncates: true }, representative);
+    forks("PBFT, VoteBeyondWindow", Pbft { votes_beyond: true, truncates: true, ..CORRECT }, representative);
+}
+
+#[test]
+fn pbft_reads_with_a_small_window_are_stale_under_each_mistake() {
+    for mistake in [Mistake::DecidedMarks, Mistake::TooFewMarks, Mistake::CurrentViewOnly] {
+        let model = Pbft { mistake: Some(mistake), ..CORRECT };
+        reads_stale(&format!("PBFT, window 1, {mistake:?}"), model, representative);
+    }
+}
+
+#[test]
+fn a_mark_below_its_floor_is_noticed() {
+    let model = Pbft { mistake: Some(Mistake::DecidedMarks), ..CORRECT };
+    violates(FLOORS, "PBFT, window 1, DecidedMarks", model, representative);
 }

@@ -3,9 +3,11 @@
 //! Any member may suspect any other at any time, and learns views in any order. Every proposal stays deliverable for good. A
 //! primary sends blocks before it writes them, and loses the unwritten ones when it restarts.
 
-use super::paxos::{Chain, agree, extend};
-use super::{AGREEMENT, forks, holds, is_soak};
+use super::paxos::{Chain, agree, extend, last_height};
+use super::polls::{FALLS, Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
 use stateright::{Model, Property};
+use witan_consensus::marks::{self, Mark};
 use witan_consensus::primary_backup::{Ballot, rules};
 use witan_consensus::replication::rules as replication;
 use witan_types::{Height, ValidatorIndex, View};
@@ -36,6 +38,8 @@ struct State {
     /// Each member's promised ballot and durable blocks.
     members: [((u64, u64), Chain); 3],
     runs: Vec<Run>,
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,6 +65,7 @@ enum Step {
 struct PrimaryBackup {
     runs: usize,
     broken: Option<Broken>,
+    mistake: Option<Mistake>,
 }
 
 fn ballot((view, attempt): (u64, u64)) -> Ballot {
@@ -68,6 +73,12 @@ fn ballot((view, attempt): (u64, u64)) -> Ballot {
 }
 
 impl State {
+    /// The number of a run's blocks that every member of its view has written.
+    fn written_by_all(&self, run: &Run) -> Mark {
+        let members = self.views[run.ballot.0].1;
+        (0..3).filter(|it| members[*it]).map(|it| run.accepted[it]).fold(u8::MAX, u8::min).into()
+    }
+
     fn view(&self, index: usize) -> View {
         let (primary, members) = self.views[index];
         let members = (0..3).filter(|it| members[usize::from(*it)]).map(ValidatorIndex).collect();
@@ -89,11 +100,69 @@ impl PrimaryBackup {
                 false => run.accepted[it.at()].into(),
             };
             let quorum = (rules::quorum(&view) - usize::from(self.has(Broken::SmallQuorum))).max(1);
-            let height =
-                replication::chosen(&view.members.iter().map(written).collect::<Vec<_>>(), quorum).unwrap();
+            let members = (0..3).map(ValidatorIndex).filter(|it| view.members.contains(*it));
+            let height = replication::chosen(&members.map(written).collect::<Vec<_>>(), quorum).unwrap();
             &run.chain[..usize::try_from(height).unwrap()]
         };
         state.runs.iter().map(prefix).collect()
+    }
+}
+
+impl Polled for PrimaryBackup {
+    fn is_polled(&self) -> bool {
+        self.broken.is_none()
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    /// The written log, which is the least that a member can answer. The engine's primary adds its unwritten blocks, and a
+    /// member that knows of its removal does not answer.
+    fn marks(&self, state: &State) -> Marks {
+        std::array::from_fn(|member| match self.mistake {
+            // A primary knows at once what is decided, and has yet to tell its backups.
+            Some(Mistake::DecidedMarks) => {
+                let led = state.runs.iter().filter(|run| usize::from(state.views[run.ballot.0].0) == member);
+                led.map(|run| state.written_by_all(run)).max().unwrap_or(0)
+            }
+            _ => last_height(&state.members[member].1),
+        })
+    }
+
+    /// The blocks that were decided in a view with this member.
+    fn floors(&self, state: &State) -> Marks {
+        state.runs.iter().fold([0; 3], |floors, run| {
+            let (members, decided) = (state.views[run.ballot.0].1, state.written_by_all(run));
+            std::array::from_fn(|it| if members[it] { floors[it].max(decided) } else { floors[it] })
+        })
+    }
+
+    /// A reader may poll any view that was issued, however old.
+    fn required(&self, state: &State, answers: Marks) -> Option<Mark> {
+        let mut runs = state.runs.iter().rev();
+        let trusted = match self.mistake {
+            Some(Mistake::TrustsNewLeader) => runs.max_by_key(|run| run.ballot),
+            Some(Mistake::TrustsDeposedLeader) => {
+                runs.find(|run| state.runs.iter().any(|later| later.ballot.0 > run.ballot.0))
+            }
+            _ => {
+                let poll = |(_, members): &(u16, [bool; 3])| {
+                    let polled = (0..3).filter(|it| members[*it]);
+                    marks::required(polled.clone().map(|it| answers[it]), self.marks_needed(polled.count()))
+                };
+                return state.views.iter().filter_map(poll).min();
+            }
+        };
+        trusted.map(|run| state.written_by_all(run))
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        self.decided(state).iter().map(|ids| ids.len() as Mark).max().unwrap_or(0)
     }
 }
 
@@ -102,7 +171,12 @@ impl Model for PrimaryBackup {
     type Action = Step;
 
     fn init_states(&self) -> Vec<State> {
-        vec![State { views: vec![(0, [true; 3])], members: Default::default(), runs: Vec::new() }]
+        vec![State {
+            views: vec![(0, [true; 3])],
+            members: Default::default(),
+            runs: Vec::new(),
+            has_floor_fallen: false,
+        }]
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
@@ -159,11 +233,12 @@ impl Model for PrimaryBackup {
                 (*promised, accepted[member]) = (proposal.max(*promised), accepted[member] + 1);
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<PrimaryBackup>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |model: &PrimaryBackup, state: &State| agree(&model.decided(state))),
             Property::sometimes(
                 "the last survivor extends the first view's block",
@@ -178,7 +253,12 @@ impl Model for PrimaryBackup {
                     })
                 },
             ),
-        ]
+            Property::sometimes(FALLS, |model: &PrimaryBackup, state: &State| {
+                let marks = model.marks(state);
+                let is_cut = |run: &Run| (0..3).any(|it| marks[it] < run.accepted[it].into());
+                state.runs.iter().any(is_cut) && model.newest_final(state) > 0
+            }),
+        ])
     }
 }
 
@@ -187,7 +267,7 @@ fn primary_backup_never_forks() {
     let runs = if is_soak() { 4 } else { 3 };
     holds(
         &format!("primary-backup, 3 views, {runs} runs"),
-        PrimaryBackup { runs, broken: None },
+        PrimaryBackup { runs, broken: None, mistake: None },
         State::clone,
     );
 }
@@ -198,8 +278,17 @@ fn primary_backup_forks_without_any_one_rule() {
     for broken in [SmallQuorum, NoFence, RemovedMemberReturns, ReusesAttempt, CountsUnwritten] {
         forks(
             &format!("primary-backup, {broken:?}"),
-            PrimaryBackup { runs: 3, broken: Some(broken) },
+            PrimaryBackup { runs: 3, broken: Some(broken), mistake: None },
             State::clone,
         );
+    }
+}
+
+#[test]
+fn primary_backup_reads_are_stale_under_each_mistake() {
+    use Mistake::{DecidedMarks, SealQuorum, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader};
+    for mistake in [DecidedMarks, SealQuorum, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader] {
+        let model = PrimaryBackup { runs: 2, broken: None, mistake: Some(mistake) };
+        reads_stale(&format!("primary-backup, {mistake:?}"), model, State::clone);
     }
 }

@@ -10,9 +10,11 @@
 //! Members do not lie. What is on disk outlasts the crash: ballots, and entries but for those that a leader made and did not write yet,
 //! though others may have them. Leading and what is known to be committed does not.
 
-use super::{AGREEMENT, forks, holds, is_soak};
+use super::polls::{FALLS, Marks, Mistake, Polled};
+use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
 use stateright::{Model, Property};
 use std::fmt::{self, Debug, Formatter};
+use witan_consensus::marks::{self, Mark};
 use witan_consensus::raft::rules::{self, Ballot, End};
 use witan_types::{Height, ValidatorIndex};
 
@@ -67,6 +69,8 @@ struct State {
     members: [Member; MEMBERS],
     candidacies: [[Option<Candidacy>; MEMBERS]; MAX_TERMS],
     crashed: bool,
+    /// See [`Polled::lowers_a_floor`].
+    has_floor_fallen: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,6 +139,7 @@ struct Raft {
     /// Whether a member crashes, once.
     crashes: bool,
     broken: Option<Broken>,
+    mistake: Option<Mistake>,
 }
 
 impl Raft {
@@ -234,6 +239,57 @@ impl State {
     }
 }
 
+impl Polled for Raft {
+    fn is_polled(&self) -> bool {
+        self.broken.is_none()
+    }
+
+    fn mistake(&self) -> Option<Mistake> {
+        self.mistake
+    }
+
+    fn has_floor_fallen(state: &State) -> bool {
+        state.has_floor_fallen
+    }
+
+    /// Unwritten entries count, as in the engine.
+    fn marks(&self, state: &State) -> Marks {
+        state.members.each_ref().map(|it| match self.mistake {
+            Some(Mistake::DecidedMarks) => it.commit.into(),
+            _ => end(&it.log).height,
+        })
+    }
+
+    /// The written entries that a leader of the member's term, or of an earlier one, has committed. A member that has not
+    /// heard of that term can still lose them to an older leader.
+    fn floors(&self, state: &State) -> Marks {
+        let mut floors = [0; MEMBERS];
+        for (term, candidacy, log) in state.leaders().filter(|(_, it, _)| it.commit > 0) {
+            for (it, floor) in state.members.iter().zip(&mut floors) {
+                let most = if usize::from(it.term) < term { 0 } else { it.written.min(candidacy.commit) };
+                let shared = (0..usize::from(most)).take_while(|at| it.log[*at] == log[*at]);
+                *floor = (shared.count() as Mark).max(*floor);
+            }
+        }
+        floors
+    }
+
+    fn required(&self, state: &State, answers: Marks) -> Option<Mark> {
+        let trusts_deposed = match self.mistake {
+            Some(Mistake::TrustsDeposedLeader) => true,
+            Some(Mistake::TrustsNewLeader) => false,
+            _ => return marks::required(answers, self.marks_needed(QUORUM)),
+        };
+        let is_deposed = |it: &Member| state.leaders().any(|(term, _, _)| term > usize::from(it.term));
+        let trusted = state.members.iter().filter(|it| it.is_leader && is_deposed(it) == trusts_deposed);
+        marks::required(trusted.map(|it| it.commit.into()), 1)
+    }
+
+    fn newest_final(&self, state: &State) -> Mark {
+        state.leaders().map(|(_, it, _)| it.commit.into()).max().unwrap_or(0)
+    }
+}
+
 impl Model for Raft {
     type State = State;
     type Action = Step;
@@ -317,7 +373,7 @@ impl Model for Raft {
                 it.written = small(length(&it.log));
             }
             Step::Take { member, term, leader, after } => {
-                return self.take(last, member, term, leader, after);
+                state = self.take(last, member, term, leader, after)?;
             }
             Step::Commit { leader } => {
                 let height = self.committable(last, leader)?;
@@ -332,11 +388,12 @@ impl Model for Raft {
                 state.crashed = true;
             }
         }
+        state.has_floor_fallen |= self.lowers_a_floor(last, &state);
         Some(state)
     }
 
     fn properties(&self) -> Vec<Property<Raft>> {
-        vec![
+        self.with_polls(vec![
             Property::always(AGREEMENT, |_: &Raft, state: &State| state.agrees()),
             Property::always("later leaders hold what is committed", |_: &Raft, state: &State| {
                 state.is_complete()
@@ -347,7 +404,13 @@ impl Model for Raft {
             Property::sometimes("an entry of an earlier term is committed", |_: &Raft, state: &State| {
                 state.committed().any(|(term, log)| log.iter().any(|entry| usize::from(entry.0) < term))
             }),
-        ]
+            Property::sometimes(FALLS, |model: &Raft, state: &State| {
+                let is_cut = |held: &[u8; MEMBERS]| {
+                    state.members.iter().zip(held).any(|(it, held)| length(&it.log) < usize::from(*held))
+                };
+                state.leaders().any(|(_, it, _)| is_cut(&it.held)) && model.newest_final(state) > 0
+            }),
+        ])
     }
 }
 
@@ -361,7 +424,8 @@ fn representative(state: &State) -> State {
 fn renamed(state: &State, order: &[usize; MEMBERS]) -> State {
     let called = |member: u8| small(order[usize::from(member)]);
     let log = |log: Log| log.map(|(term, by)| if term > 0 { (term, called(by)) } else { (0, 0) });
-    let mut after = State { crashed: state.crashed, ..State::default() };
+    let State { crashed, has_floor_fallen, .. } = *state;
+    let mut after = State { crashed, has_floor_fallen, ..State::default() };
     for member in 0..MEMBERS {
         let it = state.members[member];
         after.members[order[member]] = Member { vote: it.vote.map(called), log: log(it.log), ..it };
@@ -381,13 +445,14 @@ fn renamed(state: &State, order: &[usize; MEMBERS]) -> State {
 }
 
 fn setting(terms: usize, entries: usize) -> Raft {
-    Raft { terms, entries, crashes: true, broken: None }
+    Raft { terms, entries, crashes: true, broken: None, mistake: None }
 }
 
 /// With three members it takes four terms to come to figure 8. To see what was not written, one must crash.
 fn forks_if(broken: Broken) {
     let (terms, entries) = if broken == Broken::CommitOlderTerm { (4, 1) } else { (3, 2) };
-    let model = Raft { terms, entries, crashes: broken == Broken::CountUnwritten, broken: Some(broken) };
+    let model =
+        Raft { crashes: broken == Broken::CountUnwritten, broken: Some(broken), ..setting(terms, entries) };
     forks(&format!("Raft, {broken:?}"), model, representative);
 }
 
@@ -422,4 +487,13 @@ fn raft_forks_if_leaders_count_what_they_did_not_write() {
 #[test]
 fn raft_forks_if_entries_are_taken_without_the_one_before() {
     forks_if(Broken::AppendWithoutMatch);
+}
+
+#[test]
+fn raft_reads_are_stale_under_each_mistake() {
+    use Mistake::{DecidedMarks, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader};
+    for mistake in [DecidedMarks, TooFewMarks, TrustsDeposedLeader, TrustsNewLeader] {
+        let model = Raft { crashes: false, mistake: Some(mistake), ..setting(2, 1) };
+        reads_stale(&format!("Raft, {mistake:?}"), model, representative);
+    }
 }

@@ -1,0 +1,37 @@
+//! The rule by which a node learns, without a block, that it has executed every block that anyone had executed before.
+//!
+//! The node polls the members for their *marks*. Before any honest node executes a block, a quorum has raised its marks to
+//! that block, and they never fall below it again. Any two quorums share an honest member. A node whose ledger has reached
+//! the marks of a quorum, all taken after some moment, has therefore executed every block that was executed by then.
+//!
+//! | Engine | Mark | Quorum |
+//! |---|---|---|
+//! | HotStuff | the round of the lock, which both commit rules raise | a Byzantine quorum |
+//! | PBFT | the highest height that is decided, or has this member's commit in any view | a Byzantine quorum |
+//! | Raft, Paxos | the height of the last log entry | a majority |
+//! | Primary-backup | the height of the last log entry | all members of any sealed view |
+//!
+//! Marks count only within one epoch. Unlike Raft's ReadIndex (Ongaro's thesis, section 6.4), the rule needs no leader.
+
+use witan_types::{EngineKind, Epoch, Header};
+
+/// A member's bound on the blocks that it has helped to decide: a round under HotStuff, and otherwise a height.
+pub type Mark = u64;
+
+/// The highest mark of `epoch` that a ledger with this latest block has reached.
+pub fn reached(engine: EngineKind, epoch: Epoch, tip: &Header) -> Mark {
+    match engine {
+        // The epoch's base counts as round 0, whatever its tag.
+        EngineKind::HotStuff if tip.epoch != epoch || tip.height == 0 => 0,
+        EngineKind::HotStuff => tip.tag,
+        EngineKind::Pbft | EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup => tip.height,
+    }
+}
+
+/// The lowest mark that covers `quorum` of these marks, or `None` if there are too few. A liar's inflated mark is left out
+/// as soon as enough others have answered.
+pub fn required(marks: impl IntoIterator<Item = Mark>, quorum: usize) -> Option<Mark> {
+    let mut marks: Vec<Mark> = marks.into_iter().collect();
+    marks.sort_unstable();
+    marks.get(quorum.checked_sub(1)?).copied()
+}

@@ -1,0 +1,144 @@
+//! The two functions of the poll rule, and marks that no decided block reaches. `models/polls.rs` and `laws.rs` check the
+//! rule itself.
+
+use crate::common::stage::{Drafts, Stage, Staged};
+use crate::common::{BASE_TIMEOUT, MAX_TIMEOUT, base};
+use witan_consensus::engine::Input;
+use witan_consensus::marks::{Mark, reached, required};
+use witan_consensus::paxos::Paxos;
+use witan_consensus::pbft::Pbft;
+use witan_consensus::primary_backup::PrimaryBackup;
+use witan_types::{EngineKind, Epoch, Header, Height};
+
+#[test]
+fn the_required_mark_is_the_highest_of_the_lowest_quorum() {
+    assert_eq!(required([7, 3, 5], 1), Some(3));
+    assert_eq!(required([7, 3, 5], 2), Some(5));
+    assert_eq!(required([7, 3, 5], 3), Some(7));
+    assert_eq!(required([5, 0, 5, 0], 3), Some(5), "equal marks count once for each member");
+}
+
+#[test]
+fn too_few_marks_or_an_empty_quorum_end_no_poll() {
+    assert_eq!(required([7, 3], 3), None);
+    assert_eq!(required([], 1), None);
+    assert_eq!(required([7, 3], 0), None);
+}
+
+#[test]
+fn an_inflated_mark_counts_only_until_a_quorum_of_others_has_answered() {
+    assert_eq!(required([4, Mark::MAX, 5], 3), Some(Mark::MAX));
+    assert_eq!(required([4, Mark::MAX, 5, 5], 3), Some(5));
+}
+
+/// The models and the laws rely on this to check all quorums and all later answers at once.
+#[test]
+fn neither_a_higher_mark_nor_a_missing_one_lowers_the_required_mark() {
+    for digits in 0..256 {
+        let marks: [Mark; 4] = std::array::from_fn(|member| (digits >> (2 * member)) % 4);
+        for quorum in 1..=4 {
+            let least = required(marks, quorum).unwrap();
+            for member in 0..4 {
+                let mut higher = marks;
+                higher[member] += 1;
+                assert!(required(higher, quorum).unwrap() >= least, "{higher:?}, quorum {quorum}");
+            }
+            for set in 0..16 {
+                let some: Vec<Mark> = (0..4).filter(|it| set & (1 << it) != 0).map(|it| marks[it]).collect();
+                let of_some = required(some.iter().copied(), quorum);
+                assert_eq!(of_some.is_some(), some.len() >= quorum);
+                assert!(of_some.is_none_or(|mark| mark >= least), "{some:?} of {marks:?}, quorum {quorum}");
+            }
+        }
+    }
+}
+
+fn tip(epoch: Epoch, height: Height, tag: u64) -> Header {
+    Header { epoch, height, tag, ..base() }
+}
+
+#[test]
+fn a_hotstuff_ledger_reaches_the_round_of_its_tip_in_that_epoch_only() {
+    let reaches = |epoch, tip| reached(EngineKind::HotStuff, epoch, &tip);
+    assert_eq!(reaches(Epoch(2), tip(Epoch(2), 101, 9)), 9);
+    assert_eq!(reaches(Epoch(2), tip(Epoch(1), 100, 77)), 0, "the base");
+    assert_eq!(reaches(Epoch(2), tip(Epoch(3), 120, 5)), 0, "a later epoch");
+    assert_eq!(reaches(Epoch(0), tip(Epoch(0), 0, 77)), 0, "the genesis block");
+}
+
+#[test]
+fn under_the_other_engines_a_ledger_reaches_its_height() {
+    for engine in [EngineKind::Pbft, EngineKind::Raft, EngineKind::Paxos, EngineKind::PrimaryBackup] {
+        assert_eq!(reached(engine, Epoch(2), &tip(Epoch(2), 101, 9)), 101);
+        assert_eq!(reached(engine, Epoch(2), &tip(Epoch(1), 100, 77)), 100, "the base");
+        assert_eq!(reached(engine, Epoch(0), &tip(Epoch(0), 0, 77)), 0, "the genesis block");
+    }
+}
+
+/// Lets a hundred timeouts pass without work, among a quorum of members that hear each other. Returns the mark that a poll
+/// of them requires, and the highest height that any has decided.
+fn rest<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height) {
+    quorum.iter().for_each(|place| stage.give(*place, Input::Pending(false)));
+    for _ in 0..100 {
+        for place in quorum {
+            stage.deliver(|letter| letter.is_between(quorum));
+            stage.fire_timers(*place);
+        }
+        stage.deliver(|letter| letter.is_between(quorum));
+        stage.lose(|_| true);
+        stage.now += BASE_TIMEOUT;
+    }
+    let marks = quorum.iter().map(|place| stage.engine(*place).mark().unwrap());
+    let decided = quorum.iter().map(|place| stage.status(*place).decided);
+    (required(marks, quorum.len()).unwrap(), decided.max().unwrap())
+}
+
+/// An idle group neither decides nor drops an abandoned block at `height`, so a reader must cause another block.
+fn is_reached_only_by_new_work<E: Staged>(stage: &mut Stage<E>, quorum: &[usize], height: Height) {
+    assert_eq!(rest(stage, quorum), (height, height - 1));
+    assert!(quorum.iter().filter(|place| stage.draft(**place)).count() > 0);
+    assert_eq!(rest(stage, quorum), (height, height));
+}
+
+#[test]
+fn a_block_that_the_primary_sent_and_lost_stalls_polls_until_the_next_block() {
+    let mut stage = Stage::<PrimaryBackup>::told(2, Drafts::WhenTold, None);
+    stage.deliver(|_| true);
+    stage.draft(0);
+    stage.deliver(|_| true);
+    let written = stage.disk(0).len();
+    stage.draft(0);
+    stage.deliver(|letter| letter.to == 1);
+    stage.lose(|_| true);
+    stage.restart_with(0, written);
+    is_reached_only_by_new_work(&mut stage, &[0, 1], 102);
+}
+
+#[test]
+fn a_pbft_commit_that_a_new_view_dropped_stalls_polls_until_the_next_block() {
+    let mut stage = Stage::<Pbft>::of_four();
+    stage.drafts = Drafts::WhenTold;
+    stage.deliver(|letter| letter.is_pre_prepare(0, 101));
+    stage.deliver(|letter| letter.is_prepare(0, 101) && letter.to == 2);
+    stage.lose(|_| true);
+    stage.ask_for(&[0, 1, 3], 1);
+    is_reached_only_by_new_work(&mut stage, &[0, 1, 2], 101);
+}
+
+#[test]
+fn a_block_that_only_a_deposed_paxos_leader_holds_stalls_polls_until_the_next_block() {
+    let mut stage = Stage::<Paxos>::told(3, Drafts::WhenTold, None);
+    stage.now += 2 * MAX_TIMEOUT;
+    stage.fire_timers(0);
+    stage.deliver(|_| true);
+    assert!(stage.draft(0));
+    stage.deliver(|_| true);
+    assert!(stage.draft(0));
+    stage.lose(|_| true);
+    stage.restart(1);
+    stage.restart(2);
+    stage.now += 2 * MAX_TIMEOUT;
+    stage.fire_timers(1);
+    stage.deliver(|letter| letter.is_between(&[1, 2]));
+    is_reached_only_by_new_work(&mut stage, &[0, 1], 102);
+}
