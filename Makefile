@@ -14,7 +14,7 @@ FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves sim-recovery bench-moves bench-export bench test-engines retest lifecycle
+.PHONY: sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
 .PHONY: test-deb test-rollout bench-scale
 
 ## Builds target/release/witan.
@@ -128,6 +128,11 @@ MOVE_SEEDS ?= 1..2000
 sim-moves:
 	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CAMPAIGN) sim_moves::campaign -- --nocapture
 
+## The simulator with strict reads and consistent scans: READ_SEEDS spread over engines, attackers, epochs, moves and TTLs.
+READ_SEEDS ?= 1..1000
+sim-reads:
+	WITAN_READ_SEEDS=$(READ_SEEDS) $(CAMPAIGN) sim_reads::campaign -- --nocapture
+
 ## The simulator with lost quorums, restored backups and recoveries: RECOVERY_SEEDS spread over engines, shards and pruning.
 RECOVERY_SEEDS ?= 1..500
 sim-recovery:
@@ -173,6 +178,7 @@ bench-etcd: build
 ## The workloads of `witan bench`, in ROUNDS alternating pairs against release FROM, and against etcd if it is installed.
 bench: bench-etcd
 	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1
+	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1 --reads
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
 		python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
 

@@ -6,6 +6,7 @@
 mod block;
 mod epochs;
 pub(crate) mod expiry;
+mod footprint;
 mod governance;
 mod group;
 mod moves;
@@ -20,8 +21,11 @@ mod tests;
 mod two_phase;
 mod view;
 
-pub use crate::model::transaction::{MAX_READ_BYTES, groups_of, keys};
+pub use crate::model::transaction::{MAX_READ_BYTES, groups_of, keys, read_size};
+pub use block::SignatureCheck;
 pub(crate) use block::{enter_epoch, execute_block};
+pub use footprint::Footprint;
+pub(crate) use footprint::{KeyWrite, PartEvent};
 pub(crate) use overlay::Overlay;
 pub(crate) use pending::RECEIPT_BYTES;
 pub use pending::{Execution, MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, Stopped};

@@ -16,7 +16,7 @@ mod validate;
 pub use proofs::{PROOF_WINDOW, ProofWindow, StateTrees};
 pub use validate::{MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, MAX_NAMED_BATCHES, Validity};
 
-use crate::execute::{Execution, GroupState, Stopped, enter_epoch, execute_block};
+use crate::execute::{Execution, Footprint, GroupState, SignatureCheck, Stopped, enter_epoch, execute_block};
 use crate::model::configuration::at_genesis;
 use crate::model::error::LedgerError;
 use crate::model::slots::{first_slots, slot_of};
@@ -48,6 +48,8 @@ pub struct Executed {
     pub started: Vec<TxId>,
     /// The keys that lost a lock or a claim.
     pub freed: BTreeSet<Key>,
+    /// The details that only readers and schedulers need.
+    pub footprint: Footprint,
 }
 
 /// The ledger of one group on one node.
@@ -162,6 +164,17 @@ impl<S: Store> Ledger<S> {
     /// # Panics
     /// If the block is not the child of the tip: engines decide in order and without gaps.
     pub fn execute(&mut self, block: Arc<Block>) -> Executed {
+        let scheme = self.state.group().scheme;
+        self.execute_checking(block, &|all| {
+            scheme.verify_batch(&all.iter().map(|it| it.signed()).collect::<Vec<_>>())
+        })
+    }
+
+    /// Like [`Ledger::execute`], with the caller's check of the users' signatures in prepares, which may use a cache.
+    ///
+    /// # Panics
+    /// If the block is not the child of the tip.
+    pub fn execute_checking(&mut self, block: Arc<Block>, check: SignatureCheck<'_>) -> Executed {
         let header = &block.header;
         assert_eq!(header.height, self.tip.height + 1, "blocks must execute in order");
         assert_eq!(header.parent, self.outcome.block_id, "a block must execute on its parent's state");
@@ -172,9 +185,10 @@ impl<S: Store> Ledger<S> {
         let view = Latest { store: &*store, unflushed, trees, seen };
         let is_seen =
             |known: &IdentifiedTransaction| seen.contains(&known.id(), known.transaction.expires_at_ms);
-        let execution = execute_block(&view, &block, &is_seen, state);
-        let Execution { receipts, parties, changes, deferred, started, freed, outbox_root, skipped: _ } =
-            execution;
+        let execution = execute_block(&view, &block, (&is_seen, check), state);
+        let Execution {
+            receipts, parties, changes, deferred, started, freed, outbox_root, footprint, ..
+        } = execution;
         let markers = Markers::written_in(&changes).map(|markers| markers.by_slot());
         let root = self.trees.advance_marked(hashes(&changes), markers.as_deref());
         self.trees.set_tenure(self.state.moves().markers().map(|_| self.state.ownership().tenure()));
@@ -186,7 +200,7 @@ impl<S: Store> Ledger<S> {
         let outcome = self.outcome.clone();
         let commit = Arc::new(BlockCommit { block, outcome, receipts, parties, changes });
         self.unflushed.push(Arc::clone(&commit));
-        Executed { commit, deferred, started, freed }
+        Executed { commit, deferred, started, freed, footprint }
     }
 
     /// Reports that the store holds every block up to this height.
@@ -267,8 +281,11 @@ impl<S: Store> Ledger<S> {
         self
     }
 
-    /// The tables, for comparisons.
-    #[cfg(test)]
+    /// The highest block that the store holds, as far as it was [reported](Ledger::flushed).
+    pub(crate) fn flushed_height(&self) -> Option<Height> {
+        self.unflushed.first().map_or(Some(self.tip.height), |first| first.checked_sub(1))
+    }
+
     pub(crate) fn state(&self) -> &GroupState {
         &self.state
     }

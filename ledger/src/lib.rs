@@ -28,7 +28,7 @@
 //! # Layers
 //!
 //! Each uses only those before it: `model`, [`tree`], [`store`], `tables`, [`execute`], and then [`ledger`] with its
-//! [`mempool`], [`snapshot`]s and [`export`]s. Modules such as [`two_phase`] and [`moves`] gather the public types of
+//! [`mempool`], [`reads`], [`snapshot`]s and [`export`]s. Modules such as [`two_phase`] and [`moves`] gather the public types of
 //! one subject from those layers. Start reading at `ledger.rs`, then `execute/block.rs`.
 //!
 //! # Example: find the slot of a key
@@ -58,6 +58,7 @@ pub mod mempool;
 mod model;
 pub mod moves;
 pub mod portable;
+pub mod reads;
 pub mod records;
 pub mod shards;
 pub mod snapshot;

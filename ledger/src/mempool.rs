@@ -59,6 +59,8 @@ pub enum Parked {
     Backoff(u64),
     /// A move has paused one of its slots.
     Moving,
+    /// It would meet the locks of a transaction that goes first.
+    Withheld,
 }
 
 /// The reason for which a transaction is not admitted.
@@ -292,6 +294,25 @@ impl Mempool {
         self.hold(arrival, until);
     }
 
+    /// Parks a transaction as [`Parked::Withheld`], or ends that. One that is batched or otherwise parked stays so.
+    /// Returns whether anything has changed.
+    pub fn set_withheld(&mut self, id: &TxId, is_withheld: bool) -> bool {
+        let Some(arrival) = self.arrivals.get(id).copied().filter(|_| !self.is_batched(id)) else {
+            return false;
+        };
+        match (self.parked.get(&arrival), is_withheld) {
+            (None, true) => self.hold(arrival, Parked::Withheld),
+            (Some(Parked::Withheld), false) => self.set_free(arrival),
+            _ => return false,
+        }
+        true
+    }
+
+    /// The obstacle on which a transaction is parked.
+    pub fn obstacle(&self, id: &TxId) -> Option<&Parked> {
+        self.parked.get(self.arrivals.get(id)?)
+    }
+
     /// Parks a transaction that is neither parked nor in a batch.
     fn hold(&mut self, arrival: u64, until: Parked) {
         if let Some(waiting) = self.by_arrival.get(&arrival) {
@@ -360,7 +381,7 @@ impl Mempool {
         let from_groups_on = self.parked_by_obstacle.range(Parked::Group(GroupId::ROOT)..);
         let group = |(obstacle, _): (&Parked, &BTreeSet<Turn>)| match obstacle {
             Parked::Group(group) => Some(*group),
-            Parked::Lock(_) | Parked::Key(_) | Parked::Room | Parked::Backoff(_) | Parked::Moving => None,
+            _ => None,
         };
         from_groups_on.map_while(group).collect()
     }

@@ -55,6 +55,7 @@ use tokio::runtime::{Builder, Runtime};
 use witan_ledger::records::Record;
 use witan_ledger::{Directory, Store as _};
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
+use witan_replica::SharedSignatures;
 use witan_replica::host::Host;
 use witan_rpc::server::{TlsIdentity, start_with_tokens};
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
@@ -219,8 +220,8 @@ impl Starting<'_> {
             state_sync: inboxes.0.clone(),
         };
         let (forward, misrouted) = tokio::sync::mpsc::channel(MAX_FORWARDED_LISTS);
-        let event_loop =
-            self.start_loop(event_loop.forwarding_to(forward), inbox, &installer, &peer_verifier.senders)?;
+        let event_loop = event_loop.forwarding_to(forward).caching(SharedSignatures(signatures));
+        let event_loop = self.start_loop(event_loop, inbox, &installer, &peer_verifier.senders)?;
         let ledgers = installer.ledgers.clone();
         let background = Background::start(installer, tasks.1, &network, inboxes)?;
         let (load, client_verifier) =
@@ -235,7 +236,7 @@ impl Starting<'_> {
         self.spawn_maintenance(&rpc_runtime, &backend, &storage);
         let remote = Arc::clone(&backend.ledgers.remote);
         rpc_runtime.spawn(async move { remote.run_forwarding(misrouted).await });
-        rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend.strict_reader), strict));
+        rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend.strict_reader.fallback), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
         self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers, &token_files);
         let rpc = self.start_rpc(&rpc_runtime, rpc_config, tls, token_files, backend)?;
@@ -311,7 +312,8 @@ impl Starting<'_> {
         let outbound = Outbound::new(members, network.clone(), injector);
         let observer =
             shared.tracer.clone().map(BlockObserver::start).transpose().map_err(NodeError::Thread)?;
-        let host = Host::new(self.keys.node_id(), directory, 0);
+        // The highest bits of a request ID have other uses.
+        let host = Host::new(self.keys.node_id(), directory, rand::random::<u64>() >> 4);
         Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared)).observed_by(observer))
     }
 
@@ -469,6 +471,7 @@ impl Starting<'_> {
             client_verifier: queues.client_verifier,
             commands: peer_verifier.commands.clone(),
             strict_reads: queues.strict_reads,
+            strict_read_bytes_per_minute: self.config.rpc.strict_read_bytes_per_minute,
             log: storage.consensus_log(),
             faults: Arc::new(Faults::new(
                 shared.clock.clone(),

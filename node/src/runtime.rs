@@ -5,7 +5,6 @@
 pub(crate) mod adopt;
 pub(crate) mod checkpoints;
 mod command;
-mod contention;
 pub(crate) mod event_loop;
 pub(crate) mod groups;
 pub(crate) mod outbound;

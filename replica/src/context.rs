@@ -1,13 +1,14 @@
 //! State that all components of a replica read, and the input and output of the current step.
 
-use crate::event::{Class, Effects, Now, Outgoing, Recipient};
+use crate::event::{Class, Effects, Now, Outgoing, Recipient, Round};
 use crate::faults::Mutant;
 use crate::membership::Membership;
 use crate::message::{Message, tag_epoch};
 use crate::peers::Peers;
+use crate::verify::{NoCache, SharedSignatures, SignatureCache, wrong_signatures};
 use std::sync::Arc;
-use witan_ledger::{Directory, Ledger, Store};
-use witan_types::Epoch;
+use witan_ledger::{Directory, Executed, Ledger, Store};
+use witan_types::{Block, Epoch, IdentifiedTransaction};
 
 /// The shared state. Components borrow it immutably, and only the pipeline changes it.
 #[derive(Debug)]
@@ -21,10 +22,22 @@ pub(crate) struct Context<S> {
     pub(crate) has_engine: bool,
     /// The batching delay factor for blocks and batches.
     pub(crate) stretch: u32,
+    pub(crate) round: Round,
+    pub(crate) signatures: Option<SharedSignatures>,
     pub(crate) mutant: Mutant,
 }
 
 impl<S: Store> Context<S> {
+    /// Executes the next block. Only the prepares whose signatures are not cached are verified.
+    pub(crate) fn execute(&mut self, block: Arc<Block>) -> Executed {
+        let scheme = self.members.committee().scheme();
+        let cache: &dyn SignatureCache = self.signatures.as_ref().map_or(&NoCache, |it| it.0.as_ref());
+        self.ledger.execute_checking(block, &|prepared| {
+            let all = IdentifiedTransaction::each(prepared.iter().map(|it| (*it).clone()).collect());
+            wrong_signatures(scheme, cache, &all.iter().collect::<Vec<_>>())
+        })
+    }
+
     /// The median of the validators' wall clocks, in Unix milliseconds.
     pub(crate) fn clock_ms(&self, now: Now) -> u64 {
         self.peers.median_clock(now, self.members.nodes())

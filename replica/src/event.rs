@@ -3,16 +3,17 @@
 use crate::branch::Discounted;
 use crate::log_head::LogHead;
 use crate::message::Message;
-use crate::verify::{MessageVerifier, VerifiedMessage};
+use crate::verify::{MessageVerifier, SharedSignatures, VerifiedMessage};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_ledger::configuration::{Certificate, SignedRecovery};
+use witan_ledger::execute::Footprint;
 use witan_ledger::{BlockCommit, Directory, Origin};
 use witan_types::{
-    Envelope, Epoch, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId,
+    Envelope, Epoch, GroupId, Height, IdentifiedTransaction, Key, NodeId, Seal, SealedHeader, TxId,
 };
 
 /// A reading of the host's two clocks.
@@ -68,6 +69,10 @@ pub enum Timer {
     Due,
     /// Fires when a seal that another member collects is overdue.
     Seal,
+    /// The host's own timer for its reads. It reaches no replica.
+    Reads,
+    /// The host's own timer for withheld transactions.
+    LookAhead,
 }
 
 /// An input to a replica.
@@ -146,6 +151,33 @@ pub enum Event {
     ShardWasAbandoned,
     /// This peer takes part in vote collection, until [`Event::PeerDown`]. The host derives it from [`Event::PeerProtocol`].
     PeerCollects(NodeId),
+    /// The state of this shard's round has changed.
+    Round(Round),
+    /// The host's answer to [`Effects::needs_schedule`], or a change that another shard has caused.
+    Schedule(Schedule),
+    /// The host's cache, which spares a participant the verification of prepares that this node has seen.
+    Signatures(SharedSignatures),
+}
+
+/// A shard's position among the hosted shards with which it exchanges messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Round {
+    /// There are none, so it keeps its own pace.
+    #[default]
+    Alone,
+    /// It may propose once its own blocks are sealed.
+    Open,
+    /// One of them is about to seal a block, or its envelope is on its way.
+    Waiting,
+}
+
+/// The host's decision on a shard's contended transactions.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Schedule {
+    /// The keys whose transactions are scheduled.
+    pub(crate) hot: Arc<BTreeSet<Key>>,
+    /// The transactions that must not be proposed yet.
+    pub(crate) withheld: BTreeSet<TxId>,
 }
 
 /// The disks that are nearly full.
@@ -351,4 +383,8 @@ pub struct Effects {
     /// A recovery has discarded sealed blocks of this shard. The host closes the replica, empties its ledger but not its
     /// consensus log, and opens it again.
     pub discard: bool,
+    /// The footprint of each block in `writes`, in order.
+    pub footprints: Vec<Footprint>,
+    /// The replica proposes nothing until it gets an [`Event::Schedule`]. This happens only after a first one.
+    pub needs_schedule: bool,
 }

@@ -32,6 +32,34 @@ pub enum PlantedFault {
     BatchesBypassBudget,
     /// Leaders propose every admitted transaction, whatever the open budget holds.
     ProposalsIgnoreBudget,
+    /// A member's mark is that of its executed blocks.
+    MarksAreExecuted,
+    /// A poll needs only f + 1 marks, or under primary-backup the one that seals.
+    PollNeedsFewMarks,
+    /// A leader takes its own commit height for a poll's result.
+    PollTrustsLeader,
+    /// A read waits for the highest mark.
+    PollWaitsForHighest,
+    /// A read needs a quorum of equal marks.
+    PollNeedsEqualMarks,
+    /// Any answer counts for the latest poll.
+    PollIgnoresNonce,
+    /// Marks of another epoch count.
+    PollIgnoresEpoch,
+    /// A poll still counts after its epoch's last block.
+    PollOutlivesEpoch,
+    /// A new read joins a running poll.
+    ReadsJoinPolls,
+    /// Shards wait for a neighbour whose block is never sealed.
+    RoundsWaitForStalledShards,
+    /// A round starts before the previous one's envelopes are delivered.
+    RoundsIgnoreDelivery,
+    /// A transaction is withheld for as long as it conflicts.
+    WithholdsForEver,
+    /// An add is withheld behind another add.
+    WithholdsAdds,
+    /// Withheld transactions count as work, and so start view timers.
+    WithheldIsWork,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

@@ -3,17 +3,23 @@
 //! [`Host`] owns a node's replicas and turns their effects into [`Action`]s. [`LedgerSync`] decides when the ledger
 //! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
 //! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots, and [`inbound`] queues
-//! peers' messages for verification. The node performs the
-//! actions on sockets and RocksDB, and the simulator on its models of them.
+//! peers' messages for verification. Across its shards, the host serves `reads`, and schedules `rounds` and `look_ahead`.
+//! The node performs the actions on sockets and RocksDB, and the simulator on its models of them.
 
 pub mod inbound;
 mod ledger_sync;
+mod look_ahead;
+mod polling;
+mod reads;
 mod rerouting;
 mod retention;
+mod rounds;
+mod scheduling;
 pub mod state_sync;
 mod witnesses;
 
 pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
+pub use reads::{MAX_RANGES, NoCut, Subject};
 pub use retention::{PrunePlan, Retention, pinned_heights};
 pub use witnesses::LogWitnesses;
 
@@ -28,11 +34,15 @@ use crate::peers::COLLECTION_PROTOCOL;
 use crate::replica::Group;
 use crate::stretch::Stretch;
 use crate::verify::{Arrival, MessageVerifier, VerifiedMessage};
+use look_ahead::LookAhead;
+use reads::Reads;
 use rerouting::Rerouting;
+use rounds::Rounds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_ledger::reads::Cut;
 use witan_ledger::shards::ShardStage;
 use witan_ledger::{Directory, Origin};
 use witan_types::{GroupId, Height, IdentifiedTransaction, NodeId, TxId};
@@ -89,6 +99,18 @@ pub enum Action<R> {
     Reported(FailureReport),
     /// See [`Effects::discard`].
     Discard,
+    /// Ends the read with this ID: see [`Host::read`].
+    Read(u64, Result<Cut, NoCut>),
+}
+
+/// An outstanding request.
+#[derive(Debug)]
+struct Request {
+    group: GroupId,
+    to: NodeId,
+    sent: Tick,
+    /// The nonce, if it is the host's poll and not a replica's request.
+    poll: Option<u64>,
 }
 
 /// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
@@ -97,10 +119,12 @@ pub struct Host<R> {
     node: NodeId,
     directory: Arc<Directory>,
     groups: BTreeMap<GroupId, Box<dyn Group>>,
-    /// Outstanding requests by ID, with their send times.
-    requests: BTreeMap<u64, (GroupId, NodeId, Tick)>,
-    /// The connected peers that take part in vote collection.
-    collectors: BTreeSet<NodeId>,
+    requests: BTreeMap<u64, Request>,
+    /// The connected peers that take part in vote collection and answer polls.
+    upgraded: BTreeSet<NodeId>,
+    reads: Reads,
+    rounds: Rounds,
+    look_ahead: LookAhead,
     last_id: u64,
     stretch: Stretch,
     rerouting: Rerouting,
@@ -118,8 +142,8 @@ pub struct Host<R> {
 }
 
 impl<R> Host<R> {
-    /// Creates a host without groups. Request IDs start above `last_id`, for transports on which a response can
-    /// outlive the process that asked.
+    /// Creates a host without groups. Request IDs and the nonces of polls start above `last_id`. A response can outlive
+    /// the process that asked, so each process needs a range of its own.
     pub fn new(node: NodeId, directory: Arc<Directory>, last_id: u64) -> Host<R> {
         let (groups, requests, stretch, rerouting, actions) = Default::default();
         Host {
@@ -127,7 +151,10 @@ impl<R> Host<R> {
             directory,
             groups,
             requests,
-            collectors: BTreeSet::new(),
+            upgraded: BTreeSet::new(),
+            reads: Reads::new(last_id),
+            rounds: Rounds::default(),
+            look_ahead: LookAhead::default(),
             last_id,
             stretch,
             rerouting,
@@ -145,7 +172,7 @@ impl<R> Host<R> {
         self.groups.insert(id, group);
         (self.announced, self.unsealed, self.has_new_epochs) = (0, None, true);
         self.queue(now, id, effects, None);
-        for node in self.collectors.clone() {
+        for node in self.upgraded.clone() {
             self.step(now, id, Event::PeerCollects(node));
         }
         if self.is_root_abandoned && id != GroupId::ROOT {
@@ -223,7 +250,9 @@ impl<R> Host<R> {
     /// reports before it adds the group again.
     pub fn remove_group(&mut self, id: GroupId) {
         self.groups.remove(&id);
-        self.requests.retain(|_, (group, ..)| *group != id);
+        self.requests.retain(|_, request| request.group != id);
+        self.rounds.remove(id);
+        self.reads.restart();
     }
 
     /// The shards that are retired but still have a replica. The caller passes each to [`Host::retire`].
@@ -254,14 +283,25 @@ impl<R> Host<R> {
 
     /// Steps one replica. An event for a group that is not hosted is dropped.
     pub fn step(&mut self, now: Now, id: GroupId, mut event: Event) {
+        if let Event::Message(Source::Node(from), message) = &event
+            && message.plain().is_some_and(|plain| self.on_poll_message(now, (*from, id), plain))
+        {
+            return;
+        }
         match &mut event {
+            Event::Timer(Timer::Reads) => return self.advance_reads(now),
+            Event::Timer(Timer::LookAhead) => return self.review_contenders(now),
+            Event::Envelope(envelope) => self.rounds.on_delivered(envelope.source(), id),
             Event::Message(_, message) if message.arrival == Arrival::Fresh => {
                 message.arrival = Arrival::Unrequested
             }
-            Event::PeerProtocol(node, Some(COLLECTION_PROTOCOL..)) if self.collectors.insert(*node) => {
+            Event::PeerProtocol(node, Some(COLLECTION_PROTOCOL..)) if self.upgraded.insert(*node) => {
                 self.step_all(now, || Event::PeerCollects(*node));
             }
-            Event::PeerDown(node) => drop(self.collectors.remove(node)),
+            Event::PeerDown(node) if self.upgraded.remove(node) => {
+                self.reads.on_peer_down(*node);
+                self.advance_reads(now);
+            }
             _ => {}
         }
         if let Some(effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) {
@@ -350,6 +390,10 @@ impl<R> Host<R> {
 
     /// Handles a peer's request, and returns whether a response was queued.
     pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, mut message: VerifiedMessage) -> bool {
+        if let Some(answer) = message.plain().and_then(|plain| self.answer_poll(plain)) {
+            self.actions.push((message.group(), Action::Respond(responder, answer)));
+            return true;
+        }
         message.arrival = Arrival::Unrequested;
         let (id, ticket) = (message.group(), Ticket(self.next_id()));
         let event = Event::Message(Source::Request(from, ticket), message);
@@ -365,23 +409,32 @@ impl<R> Host<R> {
     /// Handles the response to an outstanding request. Returns the peer if it responded for another group, which
     /// no correct peer does.
     pub fn on_response(&mut self, now: Now, request: u64, mut message: VerifiedMessage) -> Option<NodeId> {
-        let (id, from, asked) = self.requests.remove(&request)?;
-        message.arrival = Arrival::Answer(asked);
+        let Request { group: id, to: from, sent, poll } = self.requests.remove(&request)?;
+        message.arrival = Arrival::Answer(sent);
         let is_misaddressed = message.group() != id;
         self.step(now, id, Event::Message(Source::Node(from), message));
+        if poll.is_some() {
+            // Even a late answer makes room for another poll.
+            self.advance_reads(now);
+        }
         is_misaddressed.then_some(from)
     }
 
     /// Handles a timeout, a transport failure or an invalid response.
     pub fn on_request_failed(&mut self, now: Now, request: u64) {
-        if let Some((id, from, _)) = self.requests.remove(&request) {
-            self.step(now, id, Event::RequestFailed(from));
+        match self.requests.remove(&request) {
+            Some(Request { to, poll: Some(nonce), .. }) => {
+                self.reads.on_marks(to, nonce, &[]);
+                self.advance_reads(now);
+            }
+            Some(Request { group, to, .. }) => self.step(now, group, Event::RequestFailed(to)),
+            None => {}
         }
     }
 
     /// The IDs and groups of the outstanding requests.
     pub fn requests(&self) -> impl Iterator<Item = (u64, GroupId)> {
-        self.requests.iter().map(|(request, (group, ..))| (*request, *group))
+        self.requests.iter().map(|(id, request)| (*id, request.group))
     }
 
     /// Records CPU pressure, with the time that transactions `waited` for verification.
@@ -408,6 +461,7 @@ impl<R> Host<R> {
         let is_root_write = id == GroupId::ROOT && !effects.writes.is_empty();
         let has_news = directory.is_some() || !effects.misrouted.is_empty();
         let has_executed = effects.writes.iter().any(|(_, write)| matches!(write, LedgerWrite::Block(_)));
+        let news = self.observe(now, id, &effects);
         for tx in effects.misrouted.drain(..) {
             self.rerouting.keep(tx);
         }
@@ -439,6 +493,7 @@ impl<R> Host<R> {
         if has_news || has_executed {
             self.reroute(now, |group| has_news || group == id);
         }
+        self.react(now, news);
     }
 
     fn queue_io(&mut self, now: Now, id: GroupId, effects: Effects, response: Option<Action<R>>) {
@@ -473,7 +528,7 @@ impl<R> Host<R> {
         }
         for (node, message) in effects.requests {
             let request = self.next_id();
-            self.requests.insert(request, (id, node, now.tick));
+            self.requests.insert(request, Request { group: id, to: node, sent: now.tick, poll: None });
             self.actions.push((id, Action::Request(node, request, message)));
         }
         let rest = (response.into_iter())

@@ -64,6 +64,7 @@ mod engine;
 pub mod event;
 mod faults;
 pub mod host;
+mod inspection;
 mod log_head;
 mod membership;
 pub mod message;
@@ -89,6 +90,7 @@ pub use event::{
     Source, Ticket, Timer, Truncation, WriteSeq,
 };
 pub use faults::PlantedFault;
+pub use inspection::Inspection;
 pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
@@ -97,7 +99,7 @@ pub use signing::{Credentials, founding_of};
 pub use stretch::Stretch;
 pub use triage::Triaged;
 pub use verify::{
-    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,
-    learn_together, verify_together, wrong_signatures,
+    MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SharedSignatures, SignatureCache,
+    VerifiedMessage, learn_together, verify_together, wrong_signatures,
 };
 pub use witan_ledger::Origin;

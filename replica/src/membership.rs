@@ -6,9 +6,10 @@ use witan_consensus::engine::Instance;
 use witan_ledger::configuration::Terms;
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{Directory, Origin};
+use witan_types::codec::encode;
 use witan_types::{
-    Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, SignerSet, ValidatorIndex,
-    VerifiedSignatures, View,
+    Committee, FaultModel, Hash, Header, Holders, NodeId, Scheme, SecretKey, SignerSet, ValidatorIndex,
+    VerifiedSignatures, View, sha256,
 };
 
 /// This node's identity in the group.
@@ -28,6 +29,7 @@ pub(crate) struct Membership {
     entry: Arc<GroupEntry>,
     /// The block before the epoch's first.
     base: Header,
+    epoch_id: Hash,
     committee: Committee,
     triage: Triage,
     /// The other members that are connected and take part in vote collection. Empty in a small group.
@@ -44,6 +46,7 @@ impl Membership {
         let entry = Arc::new(GroupEntry::of(terms.record.clone()));
         Membership {
             instance: Instance { chain: base.chain, group: base.group, epoch: entry.epoch },
+            epoch_id: sha256(&[b"witan epoch", &encode(&(entry.epoch, base.id(), &terms.logs))]),
             committee: entry.committee.clone().under(scheme).caching(&VerifiedSignatures::default()),
             triage: Triage::new(entry.engine, &entry.committee),
             collectors: SignerSet::default(),
@@ -88,6 +91,11 @@ impl Membership {
 
     pub(crate) fn base(&self) -> &Header {
         &self.base
+    }
+
+    /// Identifies the epoch even across recoveries, which can repeat its number.
+    pub(crate) fn epoch_id(&self) -> Hash {
+        self.epoch_id
     }
 
     pub(crate) fn instance(&self) -> Instance {

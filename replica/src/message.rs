@@ -3,12 +3,14 @@
 use crate::branch::Branch;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
+use witan_consensus::marks::Mark;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::codec::{bounded, bounded_bytes, encode};
+use witan_types::genesis::MAX_GROUPS;
 use witan_types::{
-    BatchName, Envelope, Epoch, Hash, Height, HeldBatch, IdentifiedTransaction, Seal, SealShare, SealedBlock,
-    SealedHeader, Signature, ValidatorIndex, Wire, bounded_transactions,
+    BatchName, Envelope, Epoch, GroupId, Hash, Height, HeldBatch, IdentifiedTransaction, Seal, SealShare,
+    SealedBlock, SealedHeader, Signature, ValidatorIndex, Wire, bounded_transactions,
 };
 
 /// Maximum size of an encoded message, in bytes.
@@ -110,6 +112,33 @@ pub enum Message {
     },
     /// The sender's branch, for a peer that supports protocol version 6. As a request, it asks for the receiver's.
     Branch(Branch),
+    /// Asks a peer that supports protocol version 6 for its marks. The host answers for all its replicas.
+    Poll {
+        /// A number that the sender never uses again.
+        nonce: u64,
+        /// The shards.
+        #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+        groups: Vec<GroupId>,
+    },
+    /// The answer to a poll. It is unsigned, and counts only for the authenticated sender.
+    Marks {
+        /// The poll's nonce.
+        nonce: u64,
+        /// The marks in those shards in which the sender has one.
+        #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+        marks: Vec<GroupMark>,
+    },
+}
+
+/// A member's [mark](witan_consensus::marks) in one shard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct GroupMark {
+    /// The shard.
+    pub group: GroupId,
+    /// A hash of the epoch's number, base block and log IDs. The number alone can repeat after a recovery.
+    pub epoch: Hash,
+    /// The mark.
+    pub mark: Mark,
 }
 
 /// The transactions of one batch, bounded like a batch inside a block.

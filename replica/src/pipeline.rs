@@ -6,6 +6,7 @@
 
 mod contact;
 mod epochs;
+mod scheduling;
 mod sync;
 
 use crate::batches::{BatchFetcher, Batches};
@@ -116,6 +117,7 @@ impl<S: Store> Pipeline<S> {
         batches: Vec<(u64, Vec<u8>)>,
     ) {
         if let Some(commit) = genesis {
+            step.effects.footprints.push(Default::default());
             self.writes.write_block(step, commit, Vec::new());
         }
         self.batches.restore(&self.cx, step, &mut self.pool, self.sealing.sealed(), batches);
@@ -335,13 +337,15 @@ impl<S: Store> Pipeline<S> {
                     self.execute_decided(step);
                 }
             }
-            // These are handled by `respond` or arrive as another kind of content.
+            // These are handled by `respond` or by the host, or arrive as another kind of content.
             Message::BlocksRequest { .. }
             | Message::BatchesRequest(_)
             | Message::Accepted
             | Message::Recovery(_)
             | Message::Recovered { .. }
             | Message::Branch(_)
+            | Message::Poll { .. }
+            | Message::Marks { .. }
             | Message::Engine(_)
             | Message::Batch(_)
             | Message::Transactions(_) => {}
@@ -413,7 +417,7 @@ impl<S: Store> Pipeline<S> {
             Timer::Due => self.proposer.on_due_timer(),
             Timer::Seal => self.collection.on_timer(&self.cx, step, &self.sealing),
             // Every step checks whether to propose, and the replica handles the engine's timers.
-            Timer::Propose | Timer::Engine(_) | Timer::Revalidate => {}
+            Timer::Propose | Timer::Engine(_) | Timer::Revalidate | Timer::Reads | Timer::LookAhead => {}
         }
     }
 
@@ -459,6 +463,7 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn validate(&mut self, step: &mut Step, block: Arc<Block>) -> Option<(BlockId, Verdict)> {
         self.prefetch(&block);
+        self.pool.on_proposed(block.header.height, &block.payload);
         self.validator.validate(&self.cx, step, self.batches.store(), &mut self.proposer, block)
     }
 
@@ -474,7 +479,9 @@ impl<S: Store> Pipeline<S> {
         let (sealed, is_stalled) = (self.sealed(), self.block_fetcher.is_stalled());
         let progress = Progress { sealed, is_stalled, is_first_block_due: self.is_first_block_due(step.now) };
         let sources = Sources { pool: &mut self.pool, batches: &mut self.batches, inbox: &self.inbox };
-        self.proposer.propose(&self.cx, step, sources, progress)
+        let (turn, draft) = self.proposer.propose(&self.cx, step, sources, progress)?;
+        self.pool.on_proposed(turn.height, &draft.payload);
+        Some((turn, draft))
     }
 
     pub(crate) fn set_due_timer(&mut self, step: &mut Step) {
@@ -547,13 +554,13 @@ impl<S: Store> Pipeline<S> {
     /// Executes the next block, updates every component and issues the ledger write.
     fn execute(&mut self, step: &mut Step, block: Arc<Block>) -> Outcome {
         self.prefetch(&block);
-        let executed = self.cx.ledger.execute(block);
+        let executed = self.cx.execute(block);
         self.on_executed(step, executed)
     }
 
     fn on_executed(&mut self, step: &mut Step, executed: Executed) -> Outcome {
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
-        let changes = self.pool.on_executed(&self.cx, &executed);
+        let changes = self.pool.on_executed(&self.cx, step.now, &executed);
         self.inbox.on_executed(&self.cx.ledger);
         self.logged.refresh(&self.cx);
         self.proposer.on_executed(step.now, header, &changes);
@@ -564,6 +571,7 @@ impl<S: Store> Pipeline<S> {
         if !changes.dropped.is_empty() {
             step.effects.notices.push(crate::event::Notice::Dropped(changes.dropped));
         }
+        step.effects.footprints.push(executed.footprint);
         self.writes.write_block(step, executed.commit, changes.expired);
         outcome
     }

@@ -1,12 +1,15 @@
 //! Pending transactions: admission to the mempool, forwarding to validators, and retry after a deferral.
 
+mod contenders;
 mod forward;
 mod low_space;
 mod metering;
 mod parking;
 
+pub(crate) use contenders::{Contender, Contenders, Stage};
+
 use crate::context::{Context, Step};
-use crate::event::{Admission, LowSpace, Recipient, Source, Ticket};
+use crate::event::{Admission, LowSpace, Now, Recipient, Schedule, Source, Ticket};
 use crate::faults::PlantedFault;
 use forward::Forwarder;
 use metering::{Allowance, Metering, meter};
@@ -16,7 +19,9 @@ use witan_ledger::absence::Subject;
 use witan_ledger::cost::EntrySizes;
 use witan_ledger::{Executed, FailureReason, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
 use witan_types::action::ACTIONS_PROTOCOL;
-use witan_types::{Action, Block, FIRST_PROTOCOL, IdentifiedTransaction, TxId, ValidatorIndex};
+use witan_types::{
+    Action, Block, FIRST_PROTOCOL, Height, IdentifiedTransaction, Payload, TxId, ValidatorIndex,
+};
 
 /// The mempool and the state that maintains it.
 #[derive(Debug)]
@@ -26,6 +31,7 @@ pub(crate) struct Pool {
     forwarder: Forwarder,
     unlocked: UnlockedKeys,
     metering: Metering,
+    contenders: Contenders,
     /// The newest protocol version that the root group's members support.
     upgradable: u32,
     low_space: LowSpace,
@@ -60,13 +66,14 @@ pub(crate) fn must_go_inline<S: Store>(cx: &Context<S>, tx: &IdentifiedTransacti
 
 impl Pool {
     pub(crate) fn new(limits: Limits) -> Pool {
-        let (sizes, forwarder, unlocked, metering) = Default::default();
+        let (sizes, forwarder, unlocked, metering, contenders) = Default::default();
         Pool {
             mempool: Mempool::new(limits),
             sizes,
             forwarder,
             unlocked,
             metering,
+            contenders,
             upgradable: FIRST_PROTOCOL,
             low_space: LowSpace::default(),
         }
@@ -139,6 +146,27 @@ impl Pool {
     /// Sets whether a transaction travels in a batch, which withholds it from inline proposal.
     pub(crate) fn set_batched(&mut self, id: &TxId, is_batched: bool) {
         self.mempool.set_batched(id, is_batched);
+        if !is_batched {
+            self.contenders.on_unbatched(id);
+        }
+    }
+
+    pub(crate) fn contenders(&self) -> &Contenders {
+        &self.contenders
+    }
+
+    /// Lists the step's new transactions on hot keys.
+    pub(crate) fn list_contenders<S: Store>(&mut self, cx: &Context<S>, now: Now) {
+        self.contenders.list_admitted(cx, now.tick.0, &self.mempool);
+    }
+
+    pub(crate) fn on_proposed(&mut self, height: Height, payload: &Payload) {
+        self.contenders.on_proposed(height, payload);
+    }
+
+    /// Returns whether the schedule has released any transaction.
+    pub(crate) fn on_schedule(&mut self, schedule: Schedule) -> bool {
+        self.contenders.apply(schedule, &mut self.mempool)
     }
 
     /// Admits a transaction that expires no later than `latest`, unless in-memory state rules it out. Reads the
@@ -165,6 +193,7 @@ impl Pool {
             match self.mempool.admit(tx.clone(), origin, cost) {
                 Ok(()) => {
                     self.metering.on_added(cx, &mut self.mempool, tx);
+                    self.contenders.on_admitted(tx);
                     return Offer::Added;
                 }
                 Err(Refusal::Duplicate) => Admission::Pending,
@@ -282,7 +311,12 @@ impl Pool {
     }
 
     /// Removes the block's executed and expired transactions, and parks its deferred ones.
-    pub(crate) fn on_executed<S: Store>(&mut self, cx: &Context<S>, executed: &Executed) -> PoolChanges {
+    pub(crate) fn on_executed<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        now: Now,
+        executed: &Executed,
+    ) -> PoolChanges {
         let commit = &executed.commit;
         self.sizes.observe(&commit.changes);
         let expensive_before = self.mempool.expensive_bytes();
@@ -302,6 +336,7 @@ impl Pool {
         let expired = expired.iter().map(|it| it.id).collect();
         self.mempool.expire(time_ms).iter().for_each(|id| self.remove(id));
         self.metering.on_executed(cx, &mut self.mempool, executed);
+        self.contenders.on_executed(cx, now.tick.0, &self.mempool, executed);
         PoolChanges { expired, dropped, expensive_bytes, has_unparked, misrouted }
     }
 

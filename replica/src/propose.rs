@@ -69,8 +69,13 @@ impl Proposer {
         self.throttle.charge(header.time_ms, changes.expensive_bytes);
         self.undecided.on_executed(now.tick, header);
         if changes.has_unparked {
-            self.scan_from = 0;
+            self.on_unparked();
         }
+    }
+
+    /// Notes that parked transactions have become eligible.
+    pub(crate) fn on_unparked(&mut self) {
+        self.scan_from = 0;
     }
 
     /// A view of the pending work.
@@ -126,7 +131,7 @@ impl Proposer {
     ) -> Result<Draft, Duration> {
         let mut scan_from = self.scan_from;
         let pacing = self.pacing(cx, now, (sources.pool, sources.batches, sources.inbox));
-        let delay = pacing.delay(turn, &mut scan_from, progress.is_first_block_due);
+        let delay = pacing.delay(turn, &mut scan_from, progress);
         self.scan_from = scan_from;
         if let Some(delay) = delay.or_else(|| self.throttle.pause_left(now, turn)) {
             return Err(delay);

@@ -3,6 +3,7 @@
 mod branches;
 mod certificates;
 mod epochs;
+mod inspection;
 mod open;
 mod recovery;
 mod views;
@@ -16,6 +17,7 @@ use crate::deferred::Deferred;
 use crate::engine::{EngineInput as Input, EngineOutputs, Running, Startup};
 use crate::event::{Class, Effects, Event, Now, Source, Timer, WriteSeq};
 use crate::faults::PlantedFault;
+use crate::inspection::Inspection;
 use crate::log_head::Standing;
 use crate::message::Message;
 use crate::peers::HEARTBEAT;
@@ -157,6 +159,10 @@ pub trait Group: Send + Debug {
     fn log_unbroken_since(&self) -> Option<Epoch> {
         None
     }
+    /// The state from which the host serves reads and schedules across shards, unless the ledger must not be served.
+    fn inspect(&self) -> Option<Inspection<'_>> {
+        None
+    }
 }
 
 /// The state machine of one consensus group on one node. `E` runs the epochs of its kind, and the built-in engines
@@ -219,6 +225,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::RootSealed(height) => self.views.root_sealed = height,
             Event::RequestFailed(node) => self.pipeline.on_request_failed(step, &node),
             Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
+            Event::Round(round) => self.pipeline.set_round(round),
+            Event::Schedule(schedule) => self.pipeline.on_schedule(schedule),
+            Event::Signatures(cache) => self.pipeline.set_signatures(cache),
             Event::Stretch(factor) => self.pipeline.set_stretch(factor),
             Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
             Event::PeerPruned(node, floor) => self.pipeline.on_peer_pruned(&node, floor),
@@ -334,6 +343,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.follow_view(step);
         self.replay_deferred(step);
         self.run_engine(step);
+        // The engine may have decided a block meanwhile.
+        step.effects.needs_schedule |= self.pipeline.needs_schedule(step.now);
         self.pipeline.await_seal(step);
         let settled = self.engine.as_ref().map(|engine| engine.get().settled()).unwrap_or_default();
         self.pipeline.context().members.triage().advance(self.pipeline.sealed(), settled);
@@ -353,6 +364,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     fn run_engine(&mut self, step: &mut Step) {
+        step.effects.needs_schedule = self.pipeline.needs_schedule(step.now);
         let Some(engine) = self.engine.as_mut().map(Running::get_mut) else {
             return self.pipeline.set_due_timer(step);
         };
@@ -360,7 +372,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             let status = engine.status();
             self.pipeline.on_leader(step, status.view, status.leader);
         }
-        let pending = self.pipeline.has_work(step.now);
+        if step.effects.needs_schedule {
+            // The host answers at once, and that step goes on.
+            return step.effects.send.extend(engine.released());
+        }
+        let pending = self.pipeline.is_block_overdue(step);
         let collectors = self.pipeline.context().members.collectors();
         let changes = [
             engine.collectors_changed(collectors).then_some(Input::Collectors(collectors)),
@@ -531,5 +547,9 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn log_unbroken_since(&self) -> Option<Epoch> {
         self.log.unbroken_since()
+    }
+
+    fn inspect(&self) -> Option<Inspection<'_>> {
+        self.inspection()
     }
 }

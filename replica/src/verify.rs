@@ -13,6 +13,7 @@ use crate::triage::{Triage, Triaged};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Instance, Rejected, Tick, Verified};
 use witan_ledger::Directory;
@@ -62,6 +63,16 @@ pub trait SignatureCache: Send + Sync {
     fn unknown(&self, transactions: &[&IdentifiedTransaction]) -> Vec<usize>;
     /// Caches the signatures of these transactions as valid.
     fn learn(&self, transactions: &[&IdentifiedTransaction]);
+}
+
+/// A host's signature cache, for its replicas.
+#[derive(Clone)]
+pub struct SharedSignatures(pub Arc<dyn SignatureCache + RefUnwindSafe>);
+
+impl fmt::Debug for SharedSignatures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a signature cache")
+    }
 }
 
 /// A signature cache that stores nothing.
@@ -151,6 +162,11 @@ impl VerifiedMessage {
     /// Whether the message holds an unbatched transaction that needs a later protocol version than this.
     pub fn exceeds_protocol(&self, protocol: u32) -> bool {
         matches!(&self.content, Content::Transactions(list) if list.iter().any(|tx| tx.transaction.protocol() > protocol))
+    }
+
+    /// The message, unless it is an engine's or holds transactions.
+    pub(crate) fn plain(&self) -> Option<&Message> {
+        if let Content::Plain(message) = &self.content { Some(message) } else { None }
     }
 
     /// Whether the message is a cross-group envelope.
@@ -486,6 +502,8 @@ impl MessageVerifier {
             | Message::Recovery(_)
             | Message::Recovered { .. }
             | Message::Branch(_)
+            | Message::Poll { .. }
+            | Message::Marks { .. }
             | Message::BlocksRequest { .. } => true,
         };
         if valid { Ok(()) } else { Err(Rejection::Seal) }

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_replica::Message;
-use witan_replica::message::Heartbeat;
+use witan_replica::message::{GroupMark, Heartbeat};
 use witan_types::merkle_list::ListProof;
 use witan_types::{
     Account, Block, ChainId, Contents, EngineKind, Envelope, Epoch, GroupId, Hash, Header, Key, Op, Outcome,
@@ -99,6 +99,14 @@ fn messages() -> Vec<(&'static str, Message)> {
         ("sealed-header", Message::SealedHeader(SealedHeader { header: block().header, seal: seal() })),
         ("envelope", Message::Envelope(Arc::new(envelope()))),
         ("recovered", Message::Recovered { recovery: recovery(), seal: Some(Box::new(seal())) }),
+        ("poll", Message::Poll { nonce: 7, groups: vec![GroupId(1), GroupId(2)] }),
+        (
+            "marks",
+            Message::Marks {
+                nonce: 7,
+                marks: vec![GroupMark { group: GroupId(2), epoch: Hash([8; 32]), mark: 9 }],
+            },
+        ),
     ]
 }
 

@@ -40,7 +40,7 @@ use crate::methods::{
     GetGenesis, GetHealth, GetLightBlock, GetManyStates, GetMempool, GetNetInfo, GetNodeStatus, GetPeers,
     GetSeal, GetShard, GetSlot, GetState, GetTransaction, GetValidators, GetVersion, ListBlocks,
     ListEvidence, ListFaults, ListHistory, ListLocks, ListShards, ListTransactions, PrepareTransaction,
-    ScanKeys, SetFault, SimulateTransaction, SubmitBatch, SubmitTransaction,
+    ScanEntries, ScanKeys, SetFault, SimulateTransaction, SubmitBatch, SubmitTransaction,
 };
 use crate::parameter::{At, IdText, Order, TransactionDetail, TxInput, Wait};
 use crate::server::ScanRange;
@@ -443,6 +443,28 @@ impl Client {
             cursor,
             at: Some(at),
             encoding: None,
+        };
+        self.call(&request).await
+    }
+
+    /// `state_scan` of one fresh, atomic view of all shards, in global key order. `cursor` is that of the previous page.
+    /// A subscription from a page's `positions` misses no later change.
+    pub async fn scan_consistently(
+        &self,
+        (range, order): (&ScanRange, Order),
+        limit: u32,
+        cursor: Option<String>,
+    ) -> Answer<ScanPage> {
+        let request = ScanEntries {
+            prefix: None,
+            start: Some(write_hex(&range.start)),
+            end: range.end.as_ref().map(|end| write_hex(end)),
+            limit: Some(limit),
+            cursor,
+            at: None,
+            encoding: None,
+            reverse: (order == Order::Desc).then_some(true),
+            consistent: Some(true),
         };
         self.call(&request).await
     }

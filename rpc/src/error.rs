@@ -306,6 +306,17 @@ pub enum RpcError {
         /// What the request needs.
         detail: String,
     },
+    /// A strict read needs a transaction, and this node has used up its budget for those.
+    #[error(
+        "the strict read needs a transaction, and this node's rpc.strict_read_bytes_per_minute is used up"
+    )]
+    ReadBudgetExhausted {
+        /// When to try again, in milliseconds.
+        retry_after_ms: u64,
+    },
+    /// The cursor of a consistent scan needs state that this node does not have.
+    #[error("the scan's view has expired, or another node holds it")]
+    ScanExpired,
 }
 
 impl RpcError {
@@ -386,9 +397,9 @@ impl RpcError {
             RpcError::Pruned { .. } => -32031,
             RpcError::FutureHeight { .. } => -32032,
             RpcError::NotReady { .. } => -32033,
-            RpcError::CursorInvalid => -32034,
+            RpcError::CursorInvalid | RpcError::ScanExpired => -32034,
             RpcError::Abandoned { .. } => -32035,
-            RpcError::RateLimited { .. } => -32040,
+            RpcError::RateLimited { .. } | RpcError::ReadBudgetExhausted { .. } => -32040,
             RpcError::TooManySubscriptions { .. } => -32006,
             RpcError::WebSocketOnly { .. } => -32042,
             // Released clients know that a submission with this code had no effect.
@@ -410,9 +421,9 @@ impl RpcError {
             RpcError::Pruned { .. } => "PRUNED",
             RpcError::FutureHeight { .. } => "FUTURE_HEIGHT",
             RpcError::NotReady { reason, .. } => reason.name(),
-            RpcError::CursorInvalid => "CURSOR_INVALID",
+            RpcError::CursorInvalid | RpcError::ScanExpired => "CURSOR_INVALID",
             RpcError::Abandoned { .. } => "ABANDONED",
-            RpcError::RateLimited { .. } => "RATE_LIMITED",
+            RpcError::RateLimited { .. } | RpcError::ReadBudgetExhausted { .. } => "RATE_LIMITED",
             RpcError::TooManySubscriptions { .. } => "TOO_MANY_SUBSCRIPTIONS",
             RpcError::WebSocketOnly { .. } => "WEBSOCKET_ONLY",
             RpcError::Unauthorized => "UNAUTHORIZED",
@@ -431,6 +442,7 @@ impl RpcError {
             | RpcError::FutureHeight { .. }
             | RpcError::NotReady { .. }
             | RpcError::TooManySubscriptions { .. }
+            | RpcError::ReadBudgetExhausted { .. }
             | RpcError::RateLimited { .. } => true,
             RpcError::BadParameter { .. }
             | RpcError::Rejected { .. }
@@ -438,6 +450,7 @@ impl RpcError {
             | RpcError::NotHosted { .. }
             | RpcError::Pruned { .. }
             | RpcError::CursorInvalid
+            | RpcError::ScanExpired
             | RpcError::Abandoned { .. }
             | RpcError::WebSocketOnly { .. }
             | RpcError::Unauthorized
@@ -472,12 +485,15 @@ impl RpcError {
                  \"applied\" waits for all groups"
             }
             RpcError::NotReady { .. } => "retry once /readyz returns 200; until then it lists the reasons",
-            RpcError::CursorInvalid => "start again without a cursor",
+            RpcError::CursorInvalid | RpcError::ScanExpired => "start again without a cursor",
             RpcError::Abandoned { .. } => {
                 "earlier results may be undone: read the state again, without positions or a cursor"
             }
             RpcError::RateLimited { .. } => {
                 "retry after retryAfterMs, and use tx_submitBatch to send transactions in bulk"
+            }
+            RpcError::ReadBudgetExhausted { .. } => {
+                "retry after retryAfterMs, or use a node that hosts the keys' shards"
             }
             RpcError::TooManySubscriptions { .. } => "unsubscribe from one, or open another connection",
             RpcError::WebSocketOnly { .. } => "connect over WebSocket (ws://.../ws) and call it there",
@@ -514,6 +530,10 @@ impl RpcError {
             RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms } => {
                 json!({ "retryAfterMs": retry_after_ms })
             }
+            RpcError::ReadBudgetExhausted { retry_after_ms } => {
+                json!({ "retryAfterMs": retry_after_ms, "of": Self::NODE })
+            }
+            RpcError::ScanExpired => json!({ "expired": true }),
             RpcError::WaitTimeout { tx_id, status } => json!({"txId": tx_id.to_string(), "status": status}),
             RpcError::NotFound { what } | RpcError::Unsupported { what } => json!({ "what": what }),
             RpcError::NotHosted { group, nodes } => json!({ "group": group, "nodes": nodes }),

@@ -85,7 +85,7 @@ macro_rules! methods {
 pub mod admin;
 
 request! {
-    /// `state_scan` with the parameters of the first release. [`ScanKeys`] has all of them.
+    /// `state_scan` with the parameters of the first release. [`ScanEntries`] has all of them.
     "state_scan" ScanState {
         /// The prefix. An alternative to start and end.
         prefix "prefix": Option<String>,
@@ -101,6 +101,29 @@ request! {
         at "at": Option<At>,
         /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
+    } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
+        {"prefix": "", "limit": 3, "encoding": "utf8"}, 20
+}
+
+request! {
+    /// `state_scan` with the parameters of release 0.1.1. [`ScanEntries`] has all of them.
+    "state_scan" ScanKeys {
+        /// The prefix. An alternative to start and end.
+        prefix "prefix": Option<String>,
+        /// The first key.
+        start "start": Option<String>,
+        /// The end of the range, exclusive. Default: unbounded.
+        end "end": Option<String>,
+        /// The page size, at most 1000. Default: 100.
+        limit "limit": Option<u32>,
+        /// The nextCursor of the previous page. It pins the height within a group.
+        cursor "cursor": Option<String>,
+        /// The block to read at. Default: latest. With a cursor, omit it or repeat the first page's value.
+        at "at": Option<At>,
+        /// The encoding of keys and values. Default: hex.
+        encoding "encoding": Option<Encoding>,
+        /// Whether to list each group's keys in descending order. Repeat it with a cursor.
+        reverse "reverse": Option<bool>,
     } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
         {"prefix": "", "limit": 3, "encoding": "utf8"}, 20
 }
@@ -317,7 +340,7 @@ methods! {
         at "at": Option<At>,
         /// Whether to include a proof for offline verification.
         prove "prove": Option<bool>,
-        /// Whether to make a linearizable read, ordered through consensus as a transaction.
+        /// Whether to make a linearizable read, which a quorum confirms.
         strict "strict": Option<bool>,
         /// The encoding of the key and value. Default: hex.
         encoding "encoding": Option<Encoding>,
@@ -328,13 +351,13 @@ methods! {
     "state_getMany" GetManyStates {
         /// The keys, at most 128.
         keys "keys": Vec<String>,
-        /// Whether to read all keys atomically, ordered through consensus as a transaction.
+        /// Whether to make one atomic, linearizable read of all keys, which a quorum of each shard confirms.
         strict "strict": Option<bool>,
         /// The block to read at. Default: latest.
         at "at": Option<At>,
         /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::ManyValues, "items in the order of the keys, and at: the block read in each group or, for a strict read, the block that decided it.",
+    } -> view::ManyValues, "items in the order of the keys, and at: the block read in each group. For a strict read, at has only the block of the first key's shard, and heights has all.",
         {"keys": ["greeting", "visits"], "encoding": "utf8"}, costs 5;
 
     /// Returns all keys and values of one slot, up to 4,096 keys and 1 MiB. The node scans the whole group to find
@@ -353,10 +376,11 @@ methods! {
     } -> view::SlotView, "slot, items, group, height, blockId, and proof if requested.",
         {"key": "greeting", "encoding": "utf8"}, costs 100;
 
-    /// Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group. A
+    /// Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group
+    /// or, with consistent, across all. A
     /// page may be short or empty if many keys were deleted: continue until nextCursor is null. If this node does not
     /// host the next group, the error names the nodes that do, and the cursor is valid there.
-    "state_scan" ScanKeys {
+    "state_scan" ScanEntries {
         /// The prefix. An alternative to start and end.
         prefix "prefix": Option<String>,
         /// The first key.
@@ -371,9 +395,11 @@ methods! {
         at "at": Option<At>,
         /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-        /// Whether to list each group's keys in descending order. Repeat it with a cursor.
+        /// Whether to list the keys in descending order. Repeat it with a cursor.
         reverse "reverse": Option<bool>,
-    } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
+        /// Whether to read one fresh, atomic view of all shards, in global key order. The node must host them all. Repeat it with a cursor.
+        consistent "consistent": Option<bool>,
+    } -> view::ScanPage, "items, nextCursor, group, height and blockId. A consistent scan also has positions, from which state_subscribe continues without a gap.",
         {"prefix": "", "limit": 3, "encoding": "utf8"}, costs 20;
 
     /// Lists a key's versions, newest first: one for each block that changed it.
@@ -393,7 +419,7 @@ methods! {
     "state_account" GetAccount {
         /// The account, witan1...
         account "account": IdText<Account>,
-        /// Whether to make a linearizable read, ordered through consensus as a transaction.
+        /// Whether to make a linearizable read, which a quorum confirms.
         strict "strict": Option<bool>,
         /// The block to read at. Default: latest.
         at "at": Option<At>,

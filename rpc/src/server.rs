@@ -37,7 +37,9 @@ mod websocket;
 
 pub use admin::{AdminBackend, AdminFile, start_admin};
 pub use auth::{Token, TokenError};
-pub use backend::{Backend, BlockSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice};
+pub use backend::{
+    Backend, BlockSlice, CutNext, CutSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
+};
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
 pub use grant::{Grant, Scope};

@@ -17,6 +17,7 @@ mod sim_planted_faults;
 mod sim_promises;
 mod sim_prospect;
 mod sim_pruning;
+mod sim_reads;
 mod sim_recovery;
 mod sim_slow_leader;
 mod sim_window;

@@ -145,6 +145,15 @@ impl Committee {
             .is_none()
     }
 
+    /// Adds signatures that the caller knows to be valid to the cache.
+    pub(crate) fn cache(&self, message: &[u8], signatures: &QuorumSignatures) {
+        let item =
+            |(by, signature)| Some(Signed { key: *self.key(by)?, message: message.to_vec(), signature });
+        if let Some(cache) = &self.cache {
+            cache.learn(self.scheme, &signatures.iter().filter_map(item).collect::<Vec<_>>());
+        }
+    }
+
     /// The place of the first wrong signature among these.
     fn first_wrong(&self, items: Vec<Signed>) -> Option<usize> {
         let (places, items): (Vec<usize>, Vec<Signed>) = match &self.cache {

@@ -93,6 +93,12 @@ impl Seal {
         let message = self.outcome.signing_bytes();
         self.signatures.verify(committee, |_| message.clone())
     }
+
+    /// Adds the signatures to the committee's [cache](Committee::caching) without a check. The caller must have verified
+    /// them against the same keys.
+    pub fn cache_as_verified(&self, committee: &Committee) {
+        committee.cache(&self.outcome.signing_bytes(), &self.signatures);
+    }
 }
 
 impl Wire for Seal {

@@ -36,7 +36,7 @@ pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     text
 }
 
-/// What a group has done for a transaction that spans groups.
+/// Describes one group's phase of a cross-shard transaction.
 fn describe_phase(phase: &PhaseView) -> String {
     let (did, means) = match phase.phase {
         Phase::Pending => ("began", "not decided yet"),

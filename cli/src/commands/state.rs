@@ -1,6 +1,7 @@
 //! `witan state`: reads keys and accounts, with proofs if asked for.
 
 mod history;
+mod scan;
 
 use crate::commands::contact::Contact;
 use crate::commands::document::write_document;
@@ -14,8 +15,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use std::path::{Path, PathBuf};
 use witan_proofs::epochs_of;
-use witan_rpc::server::ScanRange;
-use witan_rpc::{At, Order, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
+use witan_rpc::{At, ReadPoint, ScanItem, SlotView, StateValue};
 use witan_types::Height;
 
 const EXAMPLE: &str = "\
@@ -28,9 +28,6 @@ Example:
   witan state watch user/
   witan state history greeting
   witan state account witan1...";
-
-/// Keys in a page of a scan.
-const PAGE: u32 = 500;
 
 /// Read keys and account balances.
 #[derive(clap::Args, Debug)]
@@ -56,7 +53,7 @@ enum What {
         /// Include a proof for `witan verify`
         #[arg(long)]
         prove: bool,
-        /// Linearizable read: reflects every earlier commit, but waits for a block
+        /// Linearizable read: reflects every earlier commit, as a quorum confirms
         #[arg(long, conflicts_with_all = ["prove", "at"])]
         strict: bool,
         /// Also write the result to this file, as JSON
@@ -79,19 +76,11 @@ enum What {
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// List keys and values, shard by shard and sorted within each shard
-    #[command(after_help = "Example:\n  witan state scan --prefix user/ --limit 20")]
-    Scan {
-        /// List only keys with this prefix
-        #[arg(long, default_value = "")]
-        prefix: String,
-        /// Maximum number of keys to list
-        #[arg(long, default_value_t = 100)]
-        limit: usize,
-        /// List each shard's keys in descending order
-        #[arg(long)]
-        reverse: bool,
-    },
+    /// List keys and values: shard by shard or, with --consistent, in one order
+    #[command(
+        after_help = "Example:\n  witan state scan --prefix user/ --limit 20\n  witan state scan --prefix user/ --consistent"
+    )]
+    Scan(scan::Args),
     /// Print changes to keys until Ctrl-C; with --json, one document per line
     #[command(after_help = "Example:\n  witan state watch user/")]
     Watch {
@@ -116,7 +105,7 @@ enum What {
     Account {
         /// Address, development account index or key file
         account: String,
-        /// Linearizable read: reflects every earlier commit, but waits for a block
+        /// Linearizable read: reflects every earlier commit, as a quorum confirms
         #[arg(long, conflicts_with = "at")]
         strict: bool,
     },
@@ -163,13 +152,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let epochs = EpochProofs::fetch(client, epochs_of(view.proof.as_ref())).await?;
             show_slot(view, &epochs, args.hex, out.as_deref(), context)
         }
-        What::Scan { prefix, limit, reverse } => {
-            let prefix = text::bytes(&prefix, args.hex).map_err(CliError::Usage)?;
-            let order = if reverse { Order::Desc } else { Order::Asc };
-            let found = scan(&contact, &prefix, order, limit, args.at.unwrap_or_default()).await?;
-            warn_if_out_of_touch(found.page.out_of_touch, context);
-            show_found(found, args.hex, context)
-        }
+        What::Scan(scan) => scan::show(&contact, &scan, args.at, args.hex, context).await,
         What::History { key, limit } => {
             if args.at.is_some() {
                 return Err(CliError::Usage("`state history` lists all versions and does not take --at: to read one version, use `state get --at`".into()));
@@ -265,75 +248,6 @@ fn table_of(items: &[ScanItem], hex: bool) -> Table {
     table
 }
 
-/// What a scan found: pages put together, with where it stood in each group.
-struct Found {
-    page: ScanPage,
-    at: Vec<ReadPoint>,
-}
-
-/// The first keys with a prefix, page by page.
-async fn scan(
-    contact: &Contact,
-    prefix: &[u8],
-    order: Order,
-    limit: usize,
-    at: At,
-) -> Result<Found, CliError> {
-    let range = ScanRange { start: prefix.to_vec(), end: after_prefix(prefix) };
-    let next = |left: usize| u32::try_from(left).unwrap_or(PAGE).clamp(1, PAGE);
-    let page =
-        contact.ask(async |node| node.scan_in_order((&range, order), next(limit), None, at).await).await?;
-    let mut found = Found { at: vec![page.at], page };
-    while found.page.items.len() < limit
-        && let Some(cursor) = found.page.next_cursor.take()
-    {
-        let left = next(limit - found.page.items.len());
-        let more = contact
-            .ask(async |node| node.scan_in_order((&range, order), left, Some(cursor.clone()), at).await)
-            .await?;
-        found.page.items.extend(more.items);
-        found.page.out_of_touch |= more.out_of_touch;
-        found.page.next_cursor = more.next_cursor;
-        if found.at.last() != Some(&more.at) {
-            found.at.push(more.at);
-        }
-    }
-    found.page.items.truncate(limit);
-    Ok(found)
-}
-
-/// The first key beyond all with this prefix; none if there is no such key.
-fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
-    let mut end = prefix.to_vec();
-    while let Some(last) = end.pop() {
-        if let Some(next) = last.checked_add(1) {
-            end.push(next);
-            return Some(end);
-        }
-    }
-    None
-}
-
-fn show_found(found: Found, hex: bool, context: &Context) -> Result<(), CliError> {
-    let Found { mut page, at } = found;
-    let table = table_of(&page.items, hex);
-    let (count, more) = (page.items.len(), page.next_cursor.is_some());
-    let encoding = write_readable(&mut page, hex);
-    if !context.output.is_json() {
-        let more = if more { "; raise --limit to see more" } else { "" };
-        let places: Vec<String> = at.iter().map(place).collect();
-        context.output.note(&format!("{count} keys {}{more}", places.join(", ")));
-    }
-    let mut document = with_encoding(&page, encoding)?;
-    if let Some(object) = document.as_object_mut().filter(|_| at.len() > 1) {
-        // Read in several groups, each at a block of its own.
-        ["group", "height", "blockId"].iter().for_each(|name| drop(object.remove(*name)));
-        object.insert("at".into(), serde_json::to_value(&at).map_err(CliError::failed)?);
-    }
-    context.output.result(&document, || table.to_string());
-    Ok(())
-}
-
 /// The height in a version, which is (incarnation: 32 bits, height: 64, index: 32).
 fn written_at(version: u128) -> Height {
     Height::try_from((version >> 32) & u128::from(u64::MAX)).unwrap_or(0)
@@ -352,19 +266,6 @@ fn shorten(value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
-
-    proptest! {
-        #[test]
-        fn a_prefix_range_holds_exactly_the_keys_with_the_prefix(
-            prefix in proptest::collection::vec(prop_oneof![Just(255_u8), any::<u8>()], 0..4),
-            key in proptest::collection::vec(prop_oneof![Just(255_u8), any::<u8>()], 0..6),
-        ) {
-            let end = after_prefix(&prefix);
-            let inside = key >= prefix && end.is_none_or(|end| key < end);
-            prop_assert_eq!(inside, key.starts_with(&prefix));
-        }
-    }
 
     #[test]
     fn a_version_names_the_block_that_wrote() {

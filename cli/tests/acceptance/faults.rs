@@ -1,7 +1,7 @@
 //! Faults on real processes, as users stage them: each command tells what theory expects, does it, undoes it, and judges.
 
 use crate::command::Said;
-use crate::network::{DEADLINE, Testnet, needs_permission, tell_story};
+use crate::network::{DEADLINE, Testnet, in_two_groups, needs_permission, tell_story};
 use crate::slots::Slot;
 use crate::wait::{find, satisfying, until};
 use serde_json::Value;
@@ -174,11 +174,13 @@ fn a_twin_does_not_fork_pbft() {
 /// What a coordinator asks does not arrive: its transaction is given up at the deadline, and each group goes on.
 #[test]
 fn a_silenced_channel_aborts_what_spans_it_and_nothing_else() {
-    on(EngineKind::HotStuff, 4, 2, async |testnet: &mut Testnet| {
+    in_two_groups(EngineKind::HotStuff, &[1, 2, 3], async |testnet: &mut Testnet| {
         assert_eq!(fault(testnet, "two-phase --from 1 --to 2").await.code, Some(0));
         let ops = [1, 2].map(|group| put_in(testnet, GroupId(group))).to_vec();
         let client = testnet.client("n0");
         let keys = [1, 2].map(|group| key_in(testnet, GroupId(group)).0);
+        // Only a node that lacks one of the shards reads by a transaction.
+        testnet.client("n1").strict_states(&keys).await.unwrap();
         let unread = client.strict_states(&keys).await.unwrap_err();
         assert_eq!((unread.code(), unread.rpc().map(RpcError::reason)), (Some(-32024), Some("DEADLINE")));
         let tx = testnet.signed(ops);

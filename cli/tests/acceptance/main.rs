@@ -50,6 +50,7 @@ mod proofs;
 mod proxy;
 mod pruning;
 mod quorum;
+mod reads;
 mod recovery_plans;
 mod rehosting;
 mod released_homes;

@@ -27,6 +27,8 @@ export type { Position } from "./positions.js";
 export { ProofError, type ProofReason } from "./proof-error.js";
 export type * as Rpc from "./rpc-types.js";
 export { ERROR_CODES } from "./rpc-types.js";
+export { type ScanEntry, ScanExpiredError } from "./scan-pages.js";
+export { type ConsistentScan, type Scan, type ScanOptions, scan } from "./scan.js";
 export { type SubmitOptions, submit } from "./submit.js";
 export {
   type Subscription,

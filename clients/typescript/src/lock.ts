@@ -92,7 +92,7 @@ function prepare(nodes: Nodes, options: LockOptions): Attempt {
   return { writer: new Writer(nodes, ofWriter), key, value, ttlMs, signal, deadline: performance.now() + waitMs };
 }
 
-/** Polls with plain reads, which cost no block. Resolves to a writer that prefers the node that responded. */
+/** Polls with plain reads, which need no quorum. Resolves to a writer that prefers the node that responded. */
 async function untilFree(attempt: Attempt, signal: AbortSignal): Promise<Writer> {
   const writer = attempt.writer.fork({ signal });
   for (;;) {

@@ -1,9 +1,9 @@
-// Requests with failover between nodes, shared by updates, locks and prefix deletion.
+// Requests with failover between nodes, shared by updates, locks, scans and prefix deletion.
 
 import { fromHex } from "./bytes.js";
 import type { CallOptions, WitanClient } from "./client.js";
 import { HostRefusal, TransportError, WitanError } from "./errors.js";
-import type { ScanItem } from "./rpc-types.js";
+import { ERROR_CODES, type ScanItem } from "./rpc-types.js";
 import type { Entry } from "./wire.js";
 
 /** The reasons after which a new transaction may succeed. */
@@ -23,6 +23,7 @@ export async function fromAnyNode<T>(clients: WitanClient[], request: (client: W
       try {
         return await request(client);
       } catch (error) {
+        if (isAbandoned(error)) throw error;
         errors.push(error);
         clients.push(...clients.splice(0, 1));
       }
@@ -37,8 +38,18 @@ export async function fromAnyNode<T>(clients: WitanClient[], request: (client: W
       if (isOutage && refusals[0]) throw new TransportError(refusals[0].message, { cause: refusals[0] });
       throw answers[0] ?? errors[0];
     }
-    await backOff(round);
+    await backOff(round, Math.min(...errors.map(retryAfterMs)));
   }
+}
+
+/** Whether a recovery discarded what was read. That is final, even if a node that missed the recovery disagrees. */
+export function isAbandoned(error: unknown): boolean {
+  return error instanceof WitanError && error.code === ERROR_CODES.Abandoned;
+}
+
+function retryAfterMs(error: unknown): number {
+  const delay = error instanceof WitanError && error.data["retryAfterMs"];
+  return typeof delay === "number" ? Math.min(delay, MAX_PAUSE_MS) : 0;
 }
 
 /** How far ahead a transaction's expiry is by default, and may be at most. */
@@ -63,10 +74,12 @@ export async function read(client: WitanClient, keys: string[], strict: boolean,
   if (items.length !== keys.length || items.some((item, index) => item.key !== keys[index])) {
     throw new TransportError("the response is for other keys");
   }
-  return items.map((item) => {
-    const expiry = typeof item.expiresAtMs === "number" && { expiresAtMs: BigInt(item.expiresAtMs) };
-    return item.type === null ? null : { value: valueOf(item), version: BigInt(item.version), ...expiry };
-  });
+  return items.map((item) => (item.type === null ? null : entryOf(item)));
+}
+
+export function entryOf(item: ScanItem): Entry {
+  const expiry = typeof item.expiresAtMs === "number" && { expiresAtMs: BigInt(item.expiresAtMs) };
+  return { value: valueOf(item), version: BigInt(item.version), ...expiry };
 }
 
 function valueOf({ type, value }: ScanItem): Entry["value"] {
@@ -77,6 +90,7 @@ function valueOf({ type, value }: ScanItem): Entry["value"] {
 }
 
 /** Exponential backoff with full jitter. */
-export function backOff(attempt: number): Promise<void> {
-  return new Promise((resume) => setTimeout(resume, Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS)));
+export function backOff(attempt: number, atLeastMs = 0): Promise<void> {
+  const pause = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS);
+  return new Promise((resume) => setTimeout(resume, Math.max(pause, atLeastMs)));
 }

@@ -1173,8 +1173,13 @@ export type LogId = Hash;
 
 /** Values at several keys: the result of `state_getMany`. */
 export type ManyValues = {
-  /** The block read in each group. */
+  /** The block read in each group. A strict read has only that of the first key's shard. */
   at: ReadPoint[];
+  /**
+   * For a strict read, the block read in each shard. The values also include the cross-shard transactions that were
+   * committed by then, and that a later block applies. Absent if the read fell back to a transaction.
+   */
+  heights?: ReadPoint[];
   /** The values, in the order of the requested keys. */
   items: ScanItem[];
   /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
@@ -1561,6 +1566,11 @@ export type ScanItem = {
   expiresAtMs?: number | null;
   /** The key. */
   key: Bytes;
+  /**
+   * Set in a consistent scan on a counter or balance whose value was never stored, because concurrent adds were applied
+   * in another order. The value is exact, but the version passes no check.
+   */
+  provisional?: boolean;
   /** The value's type; null if the key is absent. */
   type: ValueType | null;
   /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
@@ -1583,6 +1593,11 @@ export type ScanPage = {
   nextCursor: string | null;
   /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
   outOfTouch?: boolean;
+  /**
+   * For a consistent scan, the position after its view in each shard, the same on every page. A subscription from there
+   * misses no change.
+   */
+  positions?: Position[];
 };
 
 /** A quorum's signatures on a block's result: the result of `chain_getSeal`. */
@@ -2412,7 +2427,7 @@ export interface Methods {
       at?: "latest" | "sealed" | number;
       /** Whether to include a proof for offline verification. */
       prove?: boolean;
-      /** Whether to make a linearizable read, ordered through consensus as a transaction. */
+      /** Whether to make a linearizable read, which a quorum confirms. */
       strict?: boolean;
       /** The encoding of the key and value. Default: hex. */
       encoding?: Encoding;
@@ -2426,7 +2441,7 @@ export interface Methods {
     params: {
       /** The keys, at most 128. */
       keys: string[];
-      /** Whether to read all keys atomically, ordered through consensus as a transaction. */
+      /** Whether to make one atomic, linearizable read of all keys, which a quorum of each shard confirms. */
       strict?: boolean;
       /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
@@ -2455,9 +2470,9 @@ export interface Methods {
     result: SlotView;
   };
   /**
-   * Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group. A
-   * page may be short or empty if many keys were deleted: continue until nextCursor is null. If this node does not host
-   * the next group, the error names the nodes that do, and the cursor is valid there.
+   * Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group or,
+   * with consistent, across all. A page may be short or empty if many keys were deleted: continue until nextCursor is
+   * null. If this node does not host the next group, the error names the nodes that do, and the cursor is valid there.
    */
   state_scan: {
     params: {
@@ -2475,8 +2490,13 @@ export interface Methods {
       at?: "latest" | "sealed" | number;
       /** The encoding of keys and values. Default: hex. */
       encoding?: Encoding;
-      /** Whether to list each group's keys in descending order. Repeat it with a cursor. */
+      /** Whether to list the keys in descending order. Repeat it with a cursor. */
       reverse?: boolean;
+      /**
+       * Whether to read one fresh, atomic view of all shards, in global key order. The node must host them all. Repeat
+       * it with a cursor.
+       */
+      consistent?: boolean;
     };
     result: ScanPage;
   };
@@ -2499,7 +2519,7 @@ export interface Methods {
     params: {
       /** The account, witan1... */
       account: Account;
-      /** Whether to make a linearizable read, ordered through consensus as a transaction. */
+      /** Whether to make a linearizable read, which a quorum confirms. */
       strict?: boolean;
       /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;

@@ -70,6 +70,18 @@ test("a rejection after a lost response is retried with the same bytes", async (
   }
 });
 
+test("a rate-limited strict read waits as the node asks, and uses no attempt", async (t) => {
+  const timers = t.mock.method(globalThis, "setTimeout");
+  const { url, requests } = await fakeNode(t, (request, count) => {
+    if (count === 2) return refusal(request, -32040, "RATE_LIMITED", { retryable: true, retryAfterMs: 123, of: "node" });
+    const items = [{ key: "0x61", type: null, value: null, version: "0" }];
+    return result(request, { items, ...(request.body.params.strict && { heights: [{ group: 1, height: 7 }] }) });
+  });
+  assert.equal(await update([url], { ...options, keys: ["a"], attempts: 1, lifetimeMs: 1 }, () => []), null);
+  assert.deepEqual(requests.map(({ body }) => body.params.strict), [false, true, true]);
+  assert.ok(timers.mock.calls.some((call) => call.arguments[1] === 123));
+});
+
 test("a dead node is tried once", async (t) => {
   const [dead, { nodes }] = [await fakeNode(t, () => "hang up"), await staleNode(t)];
   assert.ok(await update([dead.url, ...nodes], options, write));

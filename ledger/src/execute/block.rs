@@ -14,19 +14,22 @@ use crate::model::value::{FailureReason, TransactionOutcome};
 use crate::tables::recovery::ImposedEpoch;
 use std::collections::BTreeSet;
 use witan_types::{
-    Block, Envelope, Epoch, GroupId, Header, IdentifiedTransaction, Lookup, Payload, Scheme,
-    SignedTransaction, TxId, Wire as _,
+    Block, Envelope, Epoch, GroupId, Header, IdentifiedTransaction, Lookup, Payload, SignedTransaction, TxId,
+    Wire as _,
 };
 
 /// Whether a transaction has executed in an earlier block.
 type Seen<'a> = &'a dyn Fn(&IdentifiedTransaction) -> bool;
+
+/// Returns the indexes of the transactions whose signatures are invalid.
+pub type SignatureCheck<'a> = &'a dyn Fn(&[&SignedTransaction]) -> Vec<usize>;
 
 /// Executes a block. The order of its phases is part of the protocol: see docs/protocol.md, "Execution". Voters
 /// have verified the signatures of its transactions.
 pub(crate) fn execute_block(
     view: &dyn LedgerView,
     Block { header, payload }: &Block,
-    seen: Seen<'_>,
+    (seen, check): (Seen<'_>, SignatureCheck<'_>),
     state: &mut GroupState,
 ) -> Execution {
     let mut block = PendingBlock::new(view, header.height, header.time_ms);
@@ -34,7 +37,7 @@ pub(crate) fn execute_block(
     state.sweeper().sweep(&mut block);
     state.mover(&mut block, view).delete_moved_slots();
     state.two_phase(&mut block).run_early_mutants();
-    receive(state, &mut block, view, &payload.envelopes);
+    receive(state, &mut block, view, &payload.envelopes, check);
     block.leave_room();
     state.two_phase(&mut block).settle_due();
     block.leave_room();
@@ -68,6 +71,7 @@ fn receive(
     block: &mut PendingBlock<'_>,
     view: &dyn LedgerView,
     envelopes: &[Envelope],
+    check: SignatureCheck<'_>,
 ) {
     let (mut received, protocol) = (Vec::new(), state.epochs().protocol());
     for envelope in envelopes {
@@ -76,7 +80,7 @@ fn receive(
         let supported = messages.filter(|message| message.protocol() <= protocol);
         received.extend(supported.map(|message| (&envelope.seal.outcome, message)));
     }
-    let mut signatures = verify_prepares(state.group().scheme, &received).into_iter();
+    let mut signatures = verify_prepares(check, &received).into_iter();
     for (source, message) in received {
         let is_signed = message.is_prepare() && signatures.next() == Some(true);
         handle(state, block, view, (source.group, source.epoch), message, is_signed);
@@ -85,15 +89,15 @@ fn receive(
 }
 
 /// Verifies users' signatures in the prepares as one batch. A group's prepare is no proof that the user signed it.
-fn verify_prepares<T>(scheme: Scheme, received: &[(T, Message)]) -> Vec<bool> {
+fn verify_prepares<T>(check: SignatureCheck<'_>, received: &[(T, Message)]) -> Vec<bool> {
     let transactions = received.iter().filter_map(|(_, message)| match message {
         Message::Prepare { transaction, .. } | Message::RoutedPrepare { transaction, .. } => {
-            Some(transaction.signed())
+            Some(transaction)
         }
         _ => None,
     });
     let items: Vec<_> = transactions.collect();
-    let invalid: BTreeSet<usize> = scheme.verify_batch(&items).into_iter().collect();
+    let invalid: BTreeSet<usize> = check(&items).into_iter().collect();
     (0..items.len()).map(|index| !invalid.contains(&index)).collect()
 }
 

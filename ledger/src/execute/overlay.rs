@@ -1,6 +1,6 @@
 //! A block's uncommitted writes, layered over the state before it.
 
-use super::StateView;
+use super::{KeyWrite, StateView};
 use crate::model::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
@@ -246,6 +246,24 @@ impl<'a> Overlay<'a> {
         let sum = self.balance(key)?.checked_add(amount).ok_or(FailureReason::Overflow)?;
         self.put(key, Value::Balance(sum), version);
         Ok(())
+    }
+
+    /// The current transaction's writes, by ascending key. It loads nothing, which would count against the block.
+    pub(super) fn writes(&self) -> Vec<KeyWrite> {
+        let version = |cell: Option<&Cell>| cell.and_then(|it| it.entry.as_ref()).map(|it| it.version);
+        let mut before = BTreeMap::new();
+        for step in &self.undo {
+            match step {
+                Undo::Replaced(key, cell) => before.entry(key).or_insert(version(cell.as_ref())),
+                Undo::Appended { key, version, .. } => before.entry(key).or_insert(Some(*version)),
+            };
+        }
+        let write = |(key, before): (&Key, Option<Version>)| KeyWrite {
+            key: key.clone(),
+            before: before.unwrap_or_default(),
+            after: version(self.cells.get(key)).unwrap_or_default(),
+        };
+        before.into_iter().map(write).collect()
     }
 
     /// Keeps the current transaction's writes.

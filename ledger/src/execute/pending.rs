@@ -1,5 +1,6 @@
 //! The block that is executing: its writes and receipts so far, and the room that it has left.
 
+use super::footprint::{Footprint, PartEvent};
 use super::overlay::Overlay;
 use super::view::StateView;
 use crate::model::transaction::reads_size;
@@ -56,6 +57,8 @@ pub struct Execution {
     pub freed: BTreeSet<Key>,
     /// The root of the block's messages to other groups.
     pub outbox_root: Hash,
+    /// The details that only readers and schedulers need.
+    pub footprint: Footprint,
 }
 
 pub(super) struct PendingBlock<'v> {
@@ -92,7 +95,18 @@ impl<'v> PendingBlock<'v> {
     }
 
     pub(super) fn defer(&mut self, id: TxId, stopped: Stopped) {
+        if let Stopped::Lock(key) | Stopped::Key(key) = &stopped {
+            self.note_conflict(key);
+        }
         self.result.deferred.push((id, stopped));
+    }
+
+    pub(super) fn note_conflict(&mut self, key: &Key) {
+        self.result.footprint.contended.insert(key.clone());
+    }
+
+    pub(super) fn note_part(&mut self, event: PartEvent) {
+        self.result.footprint.parts.push(event);
     }
 
     pub(super) fn skip(&mut self, id: TxId) {

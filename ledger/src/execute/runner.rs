@@ -70,7 +70,7 @@ impl Part<'_> {
     }
 }
 
-/// What a transaction may touch. A commit protocol builds on it.
+/// The tables that a transaction may touch. A commit protocol builds on it.
 pub(super) struct Runner<'a, 'v> {
     pub(super) block: &'a mut PendingBlock<'v>,
     pub(super) locks: &'a mut LockTable,

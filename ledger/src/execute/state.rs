@@ -124,7 +124,6 @@ impl GroupState {
         &self.access
     }
 
-    #[cfg(test)]
     pub(crate) fn expiries(&self) -> &ExpiryIndex {
         &self.expiries
     }

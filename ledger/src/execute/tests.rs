@@ -26,7 +26,7 @@ fn execute_seen(
 ) -> Execution {
     let mut alone = GroupState::first(&genesis(), GroupId(1), Scheme::StandIn);
     let block = block_at(HEIGHT, GENESIS_MS + 1, transactions);
-    execute_block(&WithoutMoves(state), &block, seen, &mut alone)
+    execute_block(&WithoutMoves(state), &block, (seen, &|_| Vec::new()), &mut alone)
 }
 
 /// State in which accounts 1 and 2 own 1,000 each, and one key of each type stands.

@@ -76,7 +76,10 @@ impl TwoPhase<'_, '_> {
         }
         match taken {
             Ok(Outcome::Granted) => {}
-            Ok(Outcome::Conflict { key, .. }) => return Err(LockFailure::Conflict(key)),
+            Ok(Outcome::Conflict { key, .. }) => {
+                self.runner.block.note_conflict(&key);
+                return Err(LockFailure::Conflict(key));
+            }
             Ok(Outcome::Impossible { reason, .. }) => {
                 return Err(LockFailure::Failed(self.runner.first_failure(transaction, Part::Owned, reason)));
             }

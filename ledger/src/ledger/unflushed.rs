@@ -28,6 +28,10 @@ impl Unflushed {
         self.blocks.retain(|kept, _| *kept > height);
     }
 
+    pub(super) fn first(&self) -> Option<Height> {
+        self.blocks.keys().next().copied()
+    }
+
     pub(super) fn commit(&self, height: Height) -> Option<&Arc<BlockCommit>> {
         self.blocks.get(&height).map(|kept| &kept.commit)
     }

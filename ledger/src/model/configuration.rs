@@ -24,12 +24,12 @@ use witan_types::{Genesis, GroupId, Operators, ValidatorIndex, Wire};
 /// The version of the configuration at genesis.
 pub const FIRST_VERSION: u64 = 1;
 
-/// What operators may change, as the root group holds it.
+/// The settings that operators may change, as the root group holds them.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Configuration {
     /// Ascends by one with each change.
     pub version: u64,
-    /// Who may change it.
+    /// The accounts that may change it.
     pub operators: Operators,
     /// The parameters of all groups.
     pub parameters: Parameters,

@@ -51,6 +51,22 @@ pub enum PlantedFault {
     FreeFailures,
     /// Opening a ledger refills the open budget.
     RestartRefillsBudget,
+    /// A read is valid although a block that its poll requires writes one of its keys.
+    ReadsIgnoreWrites,
+    /// A read is valid although such a block prepares a write to one of its keys.
+    ReadsIgnorePrepares,
+    /// A read does not poll the coordinators of the writes that are prepared on its keys.
+    ReadsIgnoreCoordinators,
+    /// A read leaves out the committed parts that a participant has yet to apply.
+    ReadsCompleteNothing,
+    /// A read pairs a sum of adds with the version of another sum.
+    ReadsIgnoreReordering,
+    /// A move's source answers reads of the slots that it has frozen.
+    ReadsFrozenSlots,
+    /// A read returns a key whose TTL has ended.
+    ReadsIgnoreExpiry,
+    /// A scan accepts blocks that are not causally consistent.
+    ScansIgnoreCausality,
 }
 
 /// The enabled mutant, if any. Without the feature `planted-faults` it is empty, and its checks compile away.

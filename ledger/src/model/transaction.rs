@@ -61,5 +61,10 @@ pub(crate) fn is_read_only(transaction: &Transaction) -> bool {
 
 /// The encoded size of these reads.
 pub(crate) fn reads_size(reads: &[Read]) -> usize {
-    reads.iter().map(|read| READ_BYTES + read.key.0.len() + read.entry.as_ref().map_or(0, Entry::size)).sum()
+    reads.iter().map(|read| read_size(&read.key, read.entry.as_ref())).sum()
+}
+
+/// The bytes that one read counts toward [`MAX_READ_BYTES`].
+pub fn read_size(key: &Key, entry: Option<&Entry>) -> usize {
+    READ_BYTES + key.0.len() + entry.map_or(0, Entry::size)
 }

@@ -6,6 +6,7 @@ mod cuts;
 mod generations;
 mod leases;
 mod network;
+mod reads;
 mod shards;
 
 use super::*;

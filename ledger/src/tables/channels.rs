@@ -109,6 +109,11 @@ impl Channels {
         self.incoming.get(&source).map_or(0, |incoming| incoming.consumed)
     }
 
+    /// How many messages were sent to a group.
+    pub(crate) fn sent(&self, destination: GroupId) -> u64 {
+        self.outgoing.get(&destination).map_or(0, |outgoing| outgoing.next)
+    }
+
     /// How many messages to a group it has acknowledged.
     pub(crate) fn acknowledged(&self, destination: GroupId) -> u64 {
         self.outgoing.get(&destination).map_or(0, |outgoing| outgoing.acknowledged)
@@ -214,7 +219,7 @@ impl Channels {
         self.fences.insert(group, RETIRED);
         self.changes.put(Record::Fence(group), &Fence(RETIRED));
         self.drafts.remove(&group);
-        self.acknowledge(group, self.outgoing.get(&group).map_or(0, |outgoing| outgoing.next));
+        self.acknowledge(group, self.sent(group));
         for height in self.outbox.remove(&group).unwrap_or_default().into_keys() {
             self.changes.delete(Record::Sent(group, height));
         }
@@ -284,8 +289,7 @@ impl Channels {
             incoming.acknowledged = consumed;
             self.changes.put(Record::Incoming(destination), incoming);
         }
-        let next = self.outgoing.get(&destination).map_or(0, |outgoing| outgoing.next);
-        let first = next.saturating_sub(draft.messages.len() as u64);
+        let first = self.sent(destination).saturating_sub(draft.messages.len() as u64);
         Contents { destination, first, consumed, messages: draft.messages }
     }
 

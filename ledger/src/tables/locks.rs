@@ -16,6 +16,7 @@ use claim::{Claim, ClaimRecord, Claims};
 use held::{KeyLocks, Lock};
 use reservation::{Fit, Room};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{CodecError, Key, TxId, Wire as _};
 
@@ -300,9 +301,23 @@ impl LockTable {
         self.holders.get(holder).map_or(0, BTreeSet::len)
     }
 
+    /// The keys that a holder may change.
+    pub(crate) fn written_by(&self, holder: &Holder) -> impl Iterator<Item = &Key> {
+        let is_written = |key: &&Key| self.keys.get(*key).is_some_and(|it| it.excludes(Mode::Read).is_some());
+        self.holders.get(holder).into_iter().flatten().filter(is_written)
+    }
+
     /// Every lock, ascending by key and holder.
     pub fn locks(&self) -> impl Iterator<Item = HeldLock<'_>> {
-        self.keys.iter().flat_map(|(key, locks)| {
+        self.locks_in((Bound::Unbounded, Bound::Unbounded))
+    }
+
+    /// Like [`LockTable::locks`], within a range whose start is not above its end.
+    pub(crate) fn locks_in<'a>(
+        &'a self,
+        range: (Bound<&Key>, Bound<&Key>),
+    ) -> impl Iterator<Item = HeldLock<'a>> + use<'a> {
+        self.keys.range::<Key, _>(range).flat_map(|(key, locks)| {
             let shown = move |(holder, lock): (&Holder, &Lock)| HeldLock {
                 key,
                 mode: lock.mode,

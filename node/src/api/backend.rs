@@ -7,6 +7,7 @@
 //! Reads use the latest flushed state and run on the RPC threads, except expensive ones, which go through [`expensive`].
 //! The event loop is queried only for state that it alone holds, and never waits for a client.
 
+mod cuts;
 mod departures;
 mod diagnosis;
 mod errors;
@@ -37,13 +38,13 @@ use diagnosis::{Diagnosis, LockCache};
 use jsonrpsee::core::async_trait;
 use ledgers::across_moves;
 use proofs::Prover;
-use reader::Reader;
+use reader::{Reader, Scanner};
 use simulate::Simulator;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
-use strict::StrictReader;
+use strict::{Budget, Fallback, StrictReader};
 use submitter::Submitter;
 use tokio::sync::mpsc;
 use tracker::Tracker;
@@ -52,8 +53,9 @@ use witan_p2p::Network;
 use witan_rpc::RpcError;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
 use witan_rpc::server::{
-    Backend, BlockSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom, HistoryOwner, HistorySlice,
-    ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
+    Backend, BlockSlice, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom,
+    HistoryOwner, HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
+    TransactionSlice, Trial,
 };
 use witan_rpc::view::{
     AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, Explanation,
@@ -77,6 +79,7 @@ pub(crate) struct Handles {
     pub(crate) client_verifier: ClientVerifier,
     pub(crate) commands: SyncSender<Command>,
     pub(crate) strict_reads: mpsc::Sender<StrictRead>,
+    pub(crate) strict_read_bytes_per_minute: u64,
     pub(crate) log: ConsensusLog,
     pub(crate) disk: Arc<DiskWatch>,
     pub(crate) faults: Arc<Faults>,
@@ -86,12 +89,13 @@ pub(crate) struct Handles {
 #[derive(Debug)]
 pub(crate) struct NodeBackend {
     pub(crate) ledgers: Arc<Ledgers>,
-    pub(crate) strict_reader: Arc<StrictReader>,
+    pub(crate) strict_reader: StrictReader,
     pub(super) tracker: Arc<Tracker>,
     pub(super) submitter: Arc<Submitter>,
     pub(super) prover: Prover,
     pub(super) diagnosis: Diagnosis,
     reader: Reader,
+    scanner: Scanner,
     simulator: Simulator,
     departures: departures::DepartureCache,
     // For the admin socket, the queries of peers and the background tasks.
@@ -116,14 +120,21 @@ impl NodeBackend {
             disk: Arc::clone(&disk),
             strict_reader: node_key.public(),
         });
+        let fallback = Arc::new(Fallback {
+            ledgers: Arc::clone(&ledgers),
+            tracker: Arc::clone(&tracker),
+            submitter: Arc::clone(&submitter),
+            node_key,
+            strict_reads: handles.strict_reads,
+            budget: Budget::new(handles.strict_read_bytes_per_minute),
+        });
         NodeBackend {
-            strict_reader: Arc::new(StrictReader {
+            scanner: Scanner::new(Arc::clone(&ledgers), commands.clone(), Arc::clone(&fallback)),
+            strict_reader: StrictReader {
                 ledgers: Arc::clone(&ledgers),
-                tracker: Arc::clone(&tracker),
-                submitter: Arc::clone(&submitter),
-                node_key,
-                strict_reads: handles.strict_reads,
-            }),
+                commands: commands.clone(),
+                fallback,
+            },
             reader: Reader { ledgers: Arc::clone(&ledgers), log: log.clone() },
             prover: Prover { ledgers: Arc::clone(&ledgers), tracker: Arc::clone(&tracker) },
             simulator: Simulator {
@@ -396,6 +407,15 @@ impl Backend for NodeBackend {
                 .run(|| self.reader.read_scan(from.clone(), (&range, Order::Desc), limit, at))
         })
         .await
+    }
+
+    async fn scan_consistently(
+        &self,
+        from: Option<CutNext>,
+        range: (ScanRange, Order),
+        limit: usize,
+    ) -> Result<CutSlice, RpcError> {
+        self.scanner.scan(from, range, limit).await
     }
 
     async fn write_rules(&self) -> Result<witan_rpc::WriteRuleList, RpcError> {

@@ -165,6 +165,9 @@ settings! {
         /// The rate limit per client address; 0 disables it. Expensive methods count as several requests
         /// (`x-cost` in /openrpc.json). On a devnet, loopback clients are exempt.
         requests_per_second: u32 = 1000;
+        /// The bytes a minute that this node's strict reads may add to the ledger; 0 disables the limit. Only a read that
+        /// falls back to a transaction adds any.
+        strict_read_bytes_per_minute: u64 = 16 * 1024 * 1024;
         /// Applies the rate limit to loopback clients on a devnet too.
         limit_loopback: bool = false;
         /// Reverse proxies whose forwarded client address is trusted for rate limits: IP addresses or networks,

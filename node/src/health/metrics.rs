@@ -188,6 +188,14 @@ pub(crate) fn state_sync(group: GroupId, progress: Option<&SyncProgress>) {
     }
 }
 
+pub(crate) fn strict_read() {
+    counter!("witan_strict_reads_total").increment(1);
+}
+
+pub(crate) fn strict_read_fallback(reason: &'static str) {
+    counter!("witan_strict_read_fallbacks_total", "reason" => reason).increment(1);
+}
+
 /// Ends the series of a retired shard.
 pub(crate) fn retired(group: GroupId) {
     let names = [

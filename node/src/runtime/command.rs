@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use witan_ledger::configuration::SignedRecovery;
+use witan_ledger::reads::Cut;
 use witan_p2p::{LinkRoom, ResponseToken};
 use witan_replica::event::LowSpace;
+use witan_replica::host::{NoCut, Subject};
 use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
 use witan_types::{GroupId, NodeId, TxId};
@@ -38,6 +40,8 @@ pub(crate) enum Command {
     Recover(Box<SignedRecovery>, oneshot::Sender<Result<(), String>>),
     /// Asks whether a transaction is pending in any hosted group.
     IsPending(TxId, oneshot::Sender<bool>),
+    /// Asks for a fresh cut of some keys.
+    Read(Subject, oneshot::Sender<Result<Cut, NoCut>>),
     /// Consensus records and batches are durable.
     Durable(Durable),
     /// A group's ledger writes are readable up to this sequence number.

@@ -16,16 +16,20 @@ use crate::error::NodeError;
 use crate::health::metrics::{self, Meter};
 use crate::health::traces::BlockObserver;
 use crate::maintenance::is_marked_abandoned;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
 use witan_consensus::engine::Tick;
+use witan_ledger::reads::Cut;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::event::LowSpace;
-use witan_replica::host::{Action, Host, LogWrite};
-use witan_replica::{Admission, Effects, Event, FailureReport, Group, GroupStatus, Now, Origin, Standing};
+use witan_replica::host::{Action, Host, LogWrite, NoCut};
+use witan_replica::{
+    Admission, Effects, Event, FailureReport, Group, GroupStatus, Now, Origin, SharedSignatures, Standing,
+};
 use witan_storage::StorageError;
 use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId};
 
@@ -74,6 +78,10 @@ pub(crate) struct EventLoop {
     upgradable: u32,
     /// The latest report, for a replica that opens later.
     low_space: LowSpace,
+    /// The clients of the host's reads, by ID.
+    readers: BTreeMap<u64, oneshot::Sender<Result<Cut, NoCut>>>,
+    /// Absent in tests of the loop alone.
+    signatures: Option<SharedSignatures>,
 }
 
 impl EventLoop {
@@ -105,6 +113,8 @@ impl EventLoop {
             unsupported: None,
             upgradable: witan_types::FIRST_PROTOCOL,
             low_space: LowSpace::default(),
+            readers: BTreeMap::new(),
+            signatures: None,
         }
     }
 
@@ -120,6 +130,10 @@ impl EventLoop {
         EventLoop { misrouted: Some(queue), ..self }
     }
 
+    pub(crate) fn caching(self, signatures: SharedSignatures) -> EventLoop {
+        EventLoop { signatures: Some(signatures), ..self }
+    }
+
     pub(crate) fn observed_by(self, observer: Option<BlockObserver>) -> EventLoop {
         EventLoop { observer, ..self }
     }
@@ -131,7 +145,7 @@ impl EventLoop {
 
     /// Adds a group and applies the effects of opening it.
     pub(crate) fn add_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
-        self.host.add_group(self.now(), id, group, effects);
+        self.host_group(id, group, effects);
         if self.adopter.as_ref().is_some_and(|it| is_marked_abandoned(&it.ledger, id)) {
             let event = if id == GroupId::ROOT { Event::WasAbandoned } else { Event::ShardWasAbandoned };
             self.step(GroupId::ROOT, event);
@@ -140,6 +154,13 @@ impl EventLoop {
         // Reads are served from the published status, which alone says that a ledger is abandoned.
         self.changed = true;
         self.publish();
+    }
+
+    fn host_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
+        self.host.add_group(self.now(), id, group, effects);
+        if let Some(signatures) = self.signatures.clone() {
+            self.host.step(self.now(), id, Event::Signatures(signatures));
+        }
     }
 
     fn close_group(&mut self, id: GroupId, barrier: Barrier) {
@@ -155,7 +176,7 @@ impl EventLoop {
         self.adopter.iter().for_each(|adopter| adopter.set_verifier(id, verifier.clone()));
         self.closed.remove(&id);
         self.changed = true;
-        self.host.add_group(self.now(), id, group, effects);
+        self.host_group(id, group, effects);
         if id == GroupId::ROOT {
             self.peers.clone().into_iter().for_each(|node| self.await_release(node));
         } else {
@@ -326,6 +347,7 @@ impl EventLoop {
                 // The requester may have timed out.
                 answer.send(host.is_pending(&id)).ok();
             }
+            Command::Read(subject, answer) => drop(self.readers.insert(host.read(now, subject), answer)),
             Command::Durable(Durable { records, batches }) => {
                 records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
                 for (group, number) in batches {
@@ -440,6 +462,8 @@ impl EventLoop {
                     ?suspects,
                     "members do not respond: asking the root group for a view without them"
                 ),
+                // The client may have disconnected.
+                Action::Read(id, cut) => drop(self.readers.remove(&id).map(|answer| answer.send(cut))),
                 Action::Unsupported(protocol) => self.unsupported = Some(protocol),
             }
         }

@@ -2,7 +2,6 @@
 //!
 //! Readers hold its locks only briefly, so they do not stall the loop.
 
-use super::contention::Contention;
 use crate::chaos::injector::Script;
 use crate::health::backlog::Backlog;
 use crate::health::progress::Progress;
@@ -45,7 +44,6 @@ pub(crate) struct Shared {
     pub(crate) script: Arc<Script>,
     /// Absent if tracing is off.
     pub(crate) tracer: Option<Tracer>,
-    pub(crate) contention: Contention,
     backlog: Mutex<Backlog>,
     started: Instant,
     beat_ms: AtomicU64,
@@ -90,7 +88,6 @@ impl Shared {
             clock: Clock::default(),
             script: Arc::default(),
             tracer: None,
-            contention: Contention::default(),
             backlog: Mutex::default(),
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),
@@ -218,7 +215,6 @@ impl Shared {
                 self.committed.send_modify(|heights| {
                     heights.insert(group, commit.outcome.height);
                 });
-                self.contention.on_block(commit);
                 let executed = |place| End::Executed(Arc::clone(commit), place);
                 self.wake(commit.receipts.iter().map(|receipt| receipt.id), executed);
             }

@@ -44,7 +44,7 @@ pub(super) fn corrupt(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
     vec![letter.saying(bytes)]
 }
 
-/// Falsifies catch-up messages and heartbeats.
+/// Falsifies catch-up messages, heartbeats and marks.
 pub(super) fn mislead_sync(letter: &Letter, forger: &dyn Forger, chance: &mut dyn Chance) -> Vec<Said> {
     let lie = match Message::decode(&letter.bytes) {
         Ok(Message::Engine(bytes)) => forger.misleading(&bytes, chance).map(Message::Engine),
@@ -52,6 +52,11 @@ pub(super) fn mislead_sync(letter: &Letter, forger: &dyn Forger, chance: &mut dy
         Ok(Message::Blocks(blocks)) => Some(wrong_blocks(blocks, chance)),
         Ok(Message::Seals(_)) => Some(Message::Seals(Vec::new())),
         Ok(Message::BlocksRequest { .. }) => Some(Message::BlocksRequest { from: chance.below(1_000) }),
+        Ok(Message::Marks { nonce, mut marks }) => {
+            let lie = if chance.chance(50) { 0 } else { u64::MAX };
+            marks.iter_mut().for_each(|it| it.mark = lie);
+            Some(Message::Marks { nonce, marks })
+        }
         _ => None,
     };
     vec![lie.map_or_else(|| letter.truly(), |lie| letter.saying(lie.bytes()))]

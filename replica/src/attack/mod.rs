@@ -40,7 +40,7 @@ pub enum Attack {
     Replay,
     /// Corrupts bytes of its messages.
     Corrupt,
-    /// Sends false catch-up responses and false heartbeats.
+    /// Sends false catch-up responses, heartbeats and marks.
     MisleadSync,
     /// Signs false execution results.
     FalseShares,

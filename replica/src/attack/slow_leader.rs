@@ -14,6 +14,7 @@ use witan_consensus::engine::{
     Draft, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Turn, Verified,
 };
 use witan_consensus::hotstuff::HotStuff;
+use witan_consensus::marks::Mark;
 use witan_consensus::pbft::Pbft;
 use witan_ledger::{LedgerError, Store};
 use witan_types::{Block, Committee, EngineKind, FaultModel, Payload, ValidatorIndex, Wire};
@@ -159,6 +160,10 @@ impl<E: Engine> Engine for Slow<E> {
         };
         let outputs = input.map(|input| self.engine.step(now, input)).unwrap_or_default();
         self.wrap(outputs)
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        self.engine.mark()
     }
 
     fn status(&self) -> EngineStatus {

@@ -12,6 +12,7 @@ use witan_consensus::engine::{
     Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Suspicion, Tick, Turn, Verdict,
     Verified,
 };
+use witan_consensus::marks::Mark;
 use witan_consensus::statement::Settled;
 use witan_consensus::with_engine;
 use witan_types::{
@@ -54,6 +55,7 @@ pub(crate) struct EngineOutputs {
 pub(crate) trait AnyEngine: Send + Debug {
     fn step(&mut self, now: Tick, input: EngineInput) -> EngineOutputs;
     fn status(&self) -> EngineStatus;
+    fn mark(&self) -> Option<Mark>;
     fn suspicion(&self) -> Option<Suspicion>;
     fn next_timeout(&self, now: Tick) -> Option<Duration>;
     fn released(&mut self) -> Vec<Outgoing>;
@@ -215,6 +217,10 @@ impl<E: Engine + Send> AnyEngine for Adapter<E> {
 
     fn status(&self) -> EngineStatus {
         self.driver.engine().status()
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        self.driver.engine().mark()
     }
 
     fn suspicion(&self) -> Option<Suspicion> {

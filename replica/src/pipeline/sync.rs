@@ -167,7 +167,7 @@ impl<S: Store> Pipeline<S> {
             }
             self.batches.mark_executed(&self.cx, &block, &block);
             self.prefetch(&block);
-            let executed = self.cx.ledger.execute(Arc::new(block));
+            let executed = self.cx.execute(Arc::new(block));
             if may_be_foreign && executed.commit.outcome != seal.outcome {
                 step.effects.rewind = Some(base);
                 self.halt_at(base);

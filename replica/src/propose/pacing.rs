@@ -1,16 +1,19 @@
 //! Block timing: immediate when there is work, delayed under load to fill blocks, and periodic when idle.
 
+use super::Progress;
 use super::undecided::UndecidedBlocks;
 use crate::batches::BatchStore;
 use crate::context::Context;
-use crate::event::Now;
+use crate::event::{Now, Round};
+use crate::faults::PlantedFault;
 use crate::relay::Inbox;
 use crate::stretch;
 use std::time::Duration;
-use witan_consensus::engine::Turn;
+use witan_consensus::engine::{Tick, Turn};
 use witan_ledger::cost::batch_capacity;
+use witan_ledger::mempool::Parked;
 use witan_ledger::{Ledger, MAX_NAMED_BATCHES, Mempool, Store};
-use witan_types::{BatchName, Hash};
+use witan_types::{BatchName, Hash, Height};
 
 /// A minimum interval between blocks under load, which amortizes the fixed cost of a block.
 #[derive(Clone, Copy)]
@@ -37,6 +40,10 @@ const MAX_GAP: Duration = Duration::from_millis(400);
 const BFT_PACE: Pace = Pace { min_transactions: 256, gap: stretch::BASE_INTERVAL };
 /// Pacing in crash-fault groups, where blocks are unsigned and cost only messages and writes.
 const CRASH_FAULT_PACE: Pace = Pace { min_transactions: 4, gap: Duration::from_millis(20) };
+/// The longest wait for a round, from the parent's arrival.
+const MAX_ROUND_WAIT: Duration = Duration::from_millis(100);
+/// From this many transactions on, a block amortizes its cost, and its shard keeps its own pace.
+const MAX_ROUND_TRANSACTIONS: usize = 256;
 
 /// The block time of the next deadline: a cross-shard timeout or retry, or the end of a parked transaction's
 /// lifetime, of its backoff, or of a claim that blocks it.
@@ -62,6 +69,8 @@ impl<S: Store> Pacing<'_, S> {
     /// spare.
     pub(crate) fn has_work(&self) -> bool {
         self.mempool.has_unparked()
+            || (self.cx.mutant.is(PlantedFault::WithheldIsWork)
+                && self.mempool.is_parked_on(&Parked::Withheld))
             || self.ready_batches(&[]).next().is_some()
             || self.has_envelopes()
             || self.passed_deadline().is_some()
@@ -73,9 +82,9 @@ impl<S: Store> Pacing<'_, S> {
         &self,
         turn: &Turn,
         scan_from: &mut u64,
-        is_first_block_due: bool,
+        Progress { sealed, is_first_block_due, .. }: Progress,
     ) -> Option<Duration> {
-        let gap = self.block_time_left(turn).max(self.pace_left(turn));
+        let gap = self.block_time_left(turn).max(self.pace_left(turn, sealed));
         if gap.is_some()
             || turn.at_once
             || self.has_new_transactions(scan_from)
@@ -141,15 +150,38 @@ impl<S: Store> Pacing<'_, S> {
 
     /// Time left in the pacing delay under load or CPU pressure. It uses local clocks, so the parent's
     /// proposer cannot influence it. Time spent in a failed round counts toward it, and a full block is not
-    /// delayed.
-    fn pace_left(&self, turn: &Turn) -> Option<Duration> {
+    /// delayed. In a round, the wait for the other shards replaces it.
+    fn pace_left(&self, turn: &Turn, sealed: Height) -> Option<Duration> {
         let (pace, factor) =
             (if self.cx.members.is_bft() { BFT_PACE } else { CRASH_FAULT_PACE }, self.cx.stretch);
         let (arrived, in_parent) = self.undecided.parent(&turn.parent);
+        if self.is_in_round(in_parent) {
+            return self
+                .round_left(arrived, turn.height.saturating_sub(1) > sealed)
+                .filter(|_| !turn.at_once);
+        }
         let applies = pace.applies(factor > 1, in_parent, self.undecided.transactions(), self.new_inline());
         let gap = pace.gap.saturating_mul(factor).min(MAX_GAP).min(self.max_delay());
         let left = stretch::time_left(gap, arrived, self.now, factor);
         (applies && !turn.at_once && !left.is_zero() && !self.is_block_full()).then_some(left)
+    }
+
+    fn is_in_round(&self, in_parent: usize) -> bool {
+        self.cx.round != Round::Alone && in_parent.max(self.undecided.transactions()) < MAX_ROUND_TRANSACTIONS
+    }
+
+    /// Time left in the wait for the parent's seal and for the neighbouring shards.
+    fn round_left(&self, arrived: Tick, is_parent_unsealed: bool) -> Option<Duration> {
+        let waited = self.now.tick.0.saturating_sub(arrived.0);
+        let left = MAX_ROUND_WAIT.min(self.max_delay()).saturating_sub(waited);
+        let waits = is_parent_unsealed || self.cx.round == Round::Waiting;
+        (waits && !left.is_zero() && !self.is_block_full()).then_some(left)
+    }
+
+    /// The time for which the leader may still wait for its round after the latest executed block.
+    pub(crate) fn leader_wait(&self, sealed: Height) -> Option<Duration> {
+        let (arrived, in_parent) = self.undecided.last_executed();
+        self.is_in_round(in_parent).then(|| self.round_left(arrived, self.cx.ledger.tip().height > sealed))?
     }
 
     /// Whether the ready batches outside the turn's ancestors already fill a block.

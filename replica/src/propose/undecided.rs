@@ -88,6 +88,11 @@ impl UndecidedBlocks {
         self.executed_at
     }
 
+    /// The arrival time and transaction count of that block.
+    pub(super) fn last_executed(&self) -> (Tick, usize) {
+        self.last_executed
+    }
+
     pub(super) fn timestamp_ms(&self, id: &BlockId) -> Option<u64> {
         self.blocks.get(id).map(|block| block.time_ms)
     }

@@ -7,14 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
 use witan_consensus::hotstuff::HotStuff;
+use witan_ledger::reads::Cut;
 use witan_ledger::{Directory, Store as _};
-use witan_replica::host::{Action, Host, LogWrite};
+use witan_replica::host::{Action, Host, LogWrite, NoCut};
 use witan_replica::message::split_epoch;
 use witan_replica::{
     Credentials, Event, GroupStatus, Identity, LogHead, MIN_BATCH_BYTES, Message, MessageVerifier, NoCache,
     Now, Open, PlantedFault, Replica, Source, Timer, VerifiedMessage,
 };
-use witan_types::{Account, Genesis, GroupId, Height, NodeId, Operators, Scheme, Wire as _, sha256};
+use witan_types::genesis::GenesisGroup;
+use witan_types::{
+    Account, EngineKind, Genesis, GroupId, Height, NodeId, Operators, Scheme, Wire as _, sha256,
+};
 
 #[derive(Default)]
 pub(crate) struct Log {
@@ -28,6 +32,8 @@ pub(crate) struct Machine {
     pub(crate) ledgers: BTreeMap<GroupId, Disk>,
     pub(crate) logs: BTreeMap<GroupId, Log>,
     pub(crate) host: Option<Host<(usize, u64)>>,
+    /// The results of its reads, by ID.
+    pub(crate) reads: BTreeMap<u64, Result<Cut, NoCut>>,
     verifiers: BTreeMap<GroupId, MessageVerifier>,
     timers: BTreeMap<(GroupId, Timer), Duration>,
 }
@@ -37,6 +43,12 @@ pub(crate) struct Hosts {
     pub(crate) machines: Vec<Machine>,
     /// Selects the messages that the network loses.
     pub(crate) loses: fn(GroupId, &Message) -> bool,
+    /// The direct messages that it has lost, with their senders.
+    pub(crate) lost: Vec<(usize, Message)>,
+    /// Whether no envelope is delivered, not even within a node.
+    pub(crate) loses_relays: bool,
+    /// The time for which [`Hosts::settle`] runs.
+    pub(crate) settles_for: Duration,
     /// The group whose ledger writes are not reported as durable.
     pub(crate) unsynced: Option<GroupId>,
     /// The mutant of the replicas that open from now on.
@@ -53,13 +65,27 @@ impl Hosts {
         let operators = Operators { accounts: vec![Account(client().public())], threshold: 1 };
         let mut genesis = Genesis { operators, permissioned: true, ..genesis(4) };
         genesis.groups[1].members = (shard.len() < 4).then(|| shard.to_vec());
+        Hosts::of(genesis, None)
+    }
+
+    /// Starts a root group and two shards, all of four validators.
+    pub(crate) fn with_two_shards(mutant: Option<PlantedFault>) -> Hosts {
+        let mut genesis = genesis(4);
+        genesis.groups.push(GenesisGroup::of_all(GroupId(2), EngineKind::HotStuff));
+        Hosts::of(genesis, mutant)
+    }
+
+    fn of(genesis: Genesis, mutant: Option<PlantedFault>) -> Hosts {
         let machines = (0..5).map(|_| Machine::default()).collect();
         let mut hosts = Hosts {
             genesis,
             machines,
             loses: |_, _| false,
+            lost: Vec::new(),
+            loses_relays: false,
+            settles_for: Duration::from_secs(10),
             unsynced: None,
-            mutant: None,
+            mutant,
             old: None,
             elapsed: Duration::ZERO,
             openings: 0,
@@ -161,8 +187,18 @@ impl Hosts {
 
     /// Runs for long enough that a few heartbeats and view timeouts pass.
     pub(crate) fn settle(&mut self) {
-        for _ in 0..200 {
-            self.elapsed += Duration::from_millis(50);
+        self.run(self.settles_for, Duration::from_millis(50));
+    }
+
+    /// Runs for a short time, in small steps.
+    pub(crate) fn pass(&mut self, duration: Duration) {
+        self.run(Duration::ZERO, Duration::ZERO);
+        self.run(duration, duration.min(Duration::from_millis(5)));
+    }
+
+    fn run(&mut self, duration: Duration, step: Duration) {
+        for _ in 0..duration.as_millis().checked_div(step.as_millis()).unwrap_or(1) {
+            self.elapsed += step;
             for at in 0..self.machines.len() {
                 let due = self.machines[at].timers.extract_if(.., |_, due| *due <= self.elapsed);
                 for ((group, timer), _) in due.collect::<Vec<_>>() {
@@ -213,6 +249,8 @@ impl Hosts {
         for to in nodes.iter().map(place) {
             if let Some(message) = self.verify(from, to, group, bytes) {
                 self.step(to, group, Event::Message(Source::Node(node(from)), message));
+            } else {
+                self.lost.push((from, Message::decode(split_epoch(bytes).1).unwrap()));
             }
         }
     }
@@ -242,7 +280,7 @@ impl Hosts {
                     self.with_host(to, |host, now| assert_eq!(host.on_response(now, id, message), None));
                 }
             }
-            Action::Relay(relay) => {
+            Action::Relay(relay) if !self.loses_relays => {
                 self.send(at, &relay.nodes, relay.to, &relay.bytes());
                 self.step(at, relay.to, Event::Envelope(relay.envelope));
             }
@@ -251,6 +289,7 @@ impl Hosts {
             Action::Rewind(height) => {
                 assert_eq!(machine.ledgers[&group].tip(), Some(height), "all is sealed")
             }
+            Action::Read(id, cut) => assert_eq!(machine.reads.insert(id, cut), None),
             Action::Discard => machine.ledgers.extend([(group, Disk::default())]),
             _ => {}
         }

@@ -54,8 +54,12 @@ impl RpcError {
                 let reason = NotReady::ALL.into_iter().find(|one| Some(one.name()) == text("reason"))?;
                 RpcError::NotReady { reason, detail: owned("detail") }
             }
+            -32034 if data.get("expired").is_some() => RpcError::ScanExpired,
             -32034 => RpcError::CursorInvalid,
             -32035 => RpcError::Abandoned { group: serde_json::from_value(data.get("group")?.clone()).ok()? },
+            -32040 if text("of") == Some(Self::NODE) => {
+                RpcError::ReadBudgetExhausted { retry_after_ms: number("retryAfterMs") }
+            }
             -32040 => RpcError::RateLimited { retry_after_ms: number("retryAfterMs") },
             -32006 => RpcError::TooManySubscriptions {
                 of: [Self::NODE, Self::ADDRESS]

@@ -12,6 +12,8 @@ fn one_of_each() -> Vec<RpcError> {
         RpcError::Pruned { oldest_height: 40 },
         RpcError::FutureHeight { height: 41 },
         RpcError::CursorInvalid,
+        RpcError::ScanExpired,
+        RpcError::ReadBudgetExhausted { retry_after_ms: 7 },
         RpcError::RateLimited { retry_after_ms: 3 },
         RpcError::Unauthorized,
         RpcError::internal("the loop is gone"),

@@ -49,6 +49,30 @@ pub struct ScanNext {
     pub key: Option<Vec<u8>>,
 }
 
+/// The start of a consistent scan's next page.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CutNext {
+    /// The block at which each shard is read.
+    pub heights: Vec<(GroupId, Height)>,
+    /// Names the state that the backend keeps for the scan, if it needs any.
+    pub view: Option<u64>,
+    /// The next key.
+    pub key: Vec<u8>,
+}
+
+/// A page of a consistent scan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CutSlice {
+    /// The keys with their values.
+    pub items: Vec<ScanItem>,
+    /// `None` on the last page.
+    pub next: Option<CutNext>,
+    /// The block of the first shard that has slots.
+    pub at: ReadPoint,
+    /// The block at which each shard is read.
+    pub heights: Vec<(GroupId, Height)>,
+}
+
 /// A part of a scan: of one group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ScanSlice {
@@ -187,6 +211,16 @@ pub trait Backend: Followed {
         Err(RpcError::Unsupported { what: "reverse scans".into() })
     }
 
+    /// At most `limit` keys of a range across all shards, in key order. All pages read one fresh, atomic view.
+    async fn scan_consistently(
+        &self,
+        _from: Option<CutNext>,
+        _range: (ScanRange, Order),
+        _limit: usize,
+    ) -> Result<CutSlice, RpcError> {
+        Err(RpcError::Unsupported { what: "consistent scans".into() })
+    }
+
     /// The unfinished slot moves and the latest finished ones.
     async fn moves(&self) -> Result<crate::view::MoveList, RpcError> {
         Err(RpcError::Unsupported { what: "slot moves".into() })
@@ -310,8 +344,8 @@ pub trait Backend: Followed {
     /// The values at several keys, in order.
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError>;
 
-    /// The values at one to 128 keys, in order, at one moment after everything that was committed before: a transaction
-    /// of gets. Where it stands is the one block that decided it.
+    /// The values at one to 128 keys, in order, at one moment after everything that was committed before.
+    /// `at` has one block, that of the first key's shard.
     ///
     /// # Errors
     /// [`RpcError::ReadAborted`] if it was given up.

@@ -29,12 +29,15 @@ impl ScanCursor {
 
     /// Whether a scan of `range` can have given it, which began where this request says, if it says that again.
     pub(super) fn fits(&self, range: &ScanRange, at: Option<At>) -> bool {
-        let in_range = |next: &Vec<u8>| {
-            let below_end = range.end.as_ref().is_none_or(|end| next < end);
-            *next >= range.start && below_end && next.len() <= MAX_KEY_BYTES
-        };
-        at.is_none_or(|at| at == self.at) && self.inside.as_ref().is_none_or(|(_, next)| in_range(next))
+        at.is_none_or(|at| at == self.at)
+            && self.inside.as_ref().is_none_or(|(_, next)| is_within(range, next))
     }
+}
+
+/// Whether a scan of `range` can continue at this key.
+pub(super) fn is_within(range: &ScanRange, next: &[u8]) -> bool {
+    let below_end = range.end.as_deref().is_none_or(|end| next < end);
+    next >= range.start.as_slice() && below_end && next.len() <= MAX_KEY_BYTES
 }
 
 /// Where the next page of a chain begins.

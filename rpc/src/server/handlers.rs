@@ -1,6 +1,7 @@
 //! From decoded parameters to the backend and back.
 
 mod chain;
+mod consistent;
 mod diagnosis;
 mod faults;
 mod listing;

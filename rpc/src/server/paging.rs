@@ -6,7 +6,7 @@
 use super::lineage::Lineages;
 use super::{Backend, cursor};
 use crate::error::RpcError;
-use crate::view::Generation;
+use crate::view::{Bookmark, Generation, Position};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUP_IDS;
@@ -56,6 +56,10 @@ impl<'a> Paging<'a> {
             }
         }
         page
+    }
+
+    pub(super) fn bookmark(&self, position: Position) -> Bookmark {
+        self.before.bookmark(position)
     }
 
     /// Completes the next page's cursor.

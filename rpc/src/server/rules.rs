@@ -154,9 +154,19 @@ impl Rule for methods::GetManyStates {
 }
 
 /// The handler refuses a cursor outside the range.
-impl Rule for methods::ScanKeys {
+impl Rule for methods::ScanEntries {
     fn check(&self, grant: &Grant) -> Result<(), RpcError> {
-        let Self { prefix: _, start: _, end: _, limit: _, cursor: _, at: _, encoding: _, reverse: _ } = self;
+        let Self {
+            prefix: _,
+            start: _,
+            end: _,
+            limit: _,
+            cursor: _,
+            at: _,
+            encoding: _,
+            reverse: _,
+            consistent: _,
+        } = self;
         grant.require_range(&self.range()?)
     }
 }

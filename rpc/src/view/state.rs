@@ -1,6 +1,6 @@
 //! Answers about state.
 
-use super::Encoded;
+use super::{Bookmark, Encoded};
 use crate::encoding::{Blob, Encoding, write_alike};
 use crate::text;
 use schemars::JsonSchema;
@@ -268,6 +268,10 @@ pub struct ScanItem {
     /// The block time from which the key is absent, if it has a TTL.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub expires_at_ms: Option<u64>,
+    /// Set in a consistent scan on a counter or balance whose value was never stored, because concurrent adds were applied
+    /// in another order. The value is exact, but the version passes no check.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub provisional: bool,
 }
 
 impl Encoded for ScanItem {
@@ -282,8 +286,12 @@ impl Encoded for ScanItem {
 pub struct ManyValues {
     /// The values, in the order of the requested keys.
     pub items: Vec<ScanItem>,
-    /// The block read in each group.
+    /// The block read in each group. A strict read has only that of the first key's shard.
     pub at: Vec<ReadPoint>,
+    /// For a strict read, the block read in each shard. The values also include the cross-shard transactions that were
+    /// committed by then, and that a later block applies. Absent if the read fell back to a transaction.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub heights: Vec<ReadPoint>,
     /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub out_of_touch: bool,
@@ -303,9 +311,13 @@ pub struct ScanPage {
     pub items: Vec<ScanItem>,
     /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
-    /// Where the read stands; the same on every page of a group.
+    /// Where the read stands; the same on every page of a group. A consistent scan names its first shard's block.
     #[serde(flatten)]
     pub at: ReadPoint,
+    /// For a consistent scan, the position after its view in each shard, the same on every page. A subscription from
+    /// there misses no change.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub positions: Vec<Bookmark>,
     /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub out_of_touch: bool,

@@ -159,7 +159,14 @@ impl Followed for FakeNode {
         let all = all.into_iter().chain(counters).filter(|(key, _)| key.as_bytes().starts_with(prefix));
         let item = |(key, value): (String, Option<ValueView>)| {
             let version = if value.is_some() { u128::from(height) } else { 0 };
-            ScanItem { key: key.as_bytes().into(), value, version, encoding: None, expires_at_ms: None }
+            ScanItem {
+                key: key.as_bytes().into(),
+                value,
+                version,
+                encoding: None,
+                expires_at_ms: None,
+                provisional: false,
+            }
         };
         Ok(slice(all.map(item).collect(), skip, at))
     }

@@ -104,7 +104,7 @@ impl FakeNode {
     fn item(&self, key: &[u8]) -> ScanItem {
         let value = self.state.get(key).cloned();
         let version = if value.is_some() { 1 << 70 } else { 0 };
-        ScanItem { key: key.into(), value, version, encoding: None, expires_at_ms: None }
+        ScanItem { key: key.into(), value, version, encoding: None, expires_at_ms: None, provisional: false }
     }
 
     fn block_view(&self, height: Height, txs: Option<BlockTransactions>) -> BlockView {

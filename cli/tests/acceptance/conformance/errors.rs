@@ -52,6 +52,7 @@ fn parameters(world: &World) -> Vec<Wrong> {
         parameter("state_getMany", json!({"keys": key}), "keys"),
         parameter("state_getMany", json!({"keys": [key, 5]}), "keys"),
         parameter("state_getMany", json!({"keys": [], "strict": true}), "keys"),
+        parameter("state_scan", json!({"prefix": "0x", "consistent": true, "at": "sealed"}), "at"),
         parameter("state_getMany", json!({"keys": vec![key.clone(); 129]}), "keys"),
         parameter("state_scan", json!({}), "prefix"),
         parameter("state_scan", json!({"prefix": "0x61", "start": "0x61"}), "prefix"),
@@ -195,7 +196,7 @@ pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTre
     let full = json!({"tx": full, "wait": "accepted"});
     let full = check(&mut waiting, &wrong("tx_submit", full, -32022, "MEMPOOL_FULL", data)).await;
 
-    // Strict reads come last, because they are transactions that also reach the mempool of n2.
+    // Strict reads come last, because they fall back to transactions that also reach the mempool of n2.
     let data = json!({"detail": "<text>", "retryable": true});
     let strict = json!({"key": key, "strict": true});
     let unread = check(&mut reading, &wrong("state_get", strict, -32033, "NO_QUORUM", data)).await;

@@ -2,6 +2,7 @@
 
 use super::LockFailure;
 use super::TwoPhase;
+use crate::execute::{KeyWrite, PartEvent};
 use crate::model::faults::PlantedFault;
 use crate::model::messages::Message;
 use crate::model::messages::two_phase::{Answer, Decision, Refusal, Route};
@@ -9,7 +10,7 @@ use crate::model::transaction::{groups_of, keys};
 use crate::model::value::FailureReason;
 use crate::tables::locks::Holder;
 use crate::tables::participant::{ParticipantRecord, ParticipantStage};
-use witan_types::{GroupId, Key, SignedTransaction, TxId, Wire as _};
+use witan_types::{GroupId, Key, SignedTransaction, Transaction, TxId, Wire as _};
 
 /// A received prepare.
 pub(crate) struct Prepare {
@@ -52,6 +53,8 @@ impl TwoPhase<'_, '_> {
                 let own = || self.routes.plan(&prepare.transaction.transaction, self.runner.ownership.map());
                 let route = if is_stale { own() } else { route };
                 self.routes.set(id, route);
+                let writes = self.runner.locks.written_by(&Holder { id, attempt }).cloned().collect();
+                self.runner.block.note_part(PartEvent::Prepared { writes });
                 let transaction = prepare.transaction.clone();
                 let (taken_at_ms, since_ms) = (self.now_ms, prepare.since_ms);
                 (answer, Some(ParticipantStage::Prepared { taken_at_ms, since_ms, transaction }))
@@ -158,13 +161,13 @@ impl TwoPhase<'_, '_> {
         let is_later = known.attempt < attempt;
         match &known.stage {
             ParticipantStage::Prepared { transaction, since_ms, .. } if !is_later => {
-                if decision == Decision::Commit {
-                    self.apply_part(&transaction.transaction, id);
-                    self.runner.block.overlay.keep();
-                    self.runner.note_ended(&transaction.transaction, id);
-                }
-                self.routes.set(id, None);
                 let holder = Holder { id, attempt };
+                let writes = match decision {
+                    Decision::Commit => self.commit_part(&transaction.transaction, id),
+                    Decision::Abort | Decision::GiveUp | Decision::StepBack => Vec::new(),
+                };
+                self.runner.block.note_part(PartEvent::Released { id, writes });
+                self.routes.set(id, None);
                 match decision {
                     Decision::StepBack => self.yield_locks(&transaction.transaction, holder, *since_ms),
                     Decision::Commit | Decision::Abort | Decision::GiveUp => {
@@ -184,6 +187,15 @@ impl TwoPhase<'_, '_> {
         let stage = ParticipantStage::Decided { decision, height: self.runner.block.height };
         let known = ParticipantRecord { attempt, stage, ..known };
         self.participant.put(id, known, self.runner.locks);
+    }
+
+    /// Applies a committed part, and returns its writes.
+    fn commit_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<KeyWrite> {
+        self.apply_part(transaction, id);
+        let writes = self.runner.block.overlay.writes();
+        self.runner.block.overlay.keep();
+        self.runner.note_ended(transaction, id);
+        writes
     }
 
     /// A mutant: aborts the transactions that have waited for longer than the prepare timeout.

@@ -10,7 +10,7 @@ use witan_types::codec::bounded;
 use witan_types::transaction::MAX_OPS;
 use witan_types::{GroupId, Key, Transaction, TxId, Wire};
 
-/// What a participant answers.
+/// A participant's vote.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Answer {
     /// Checked and locked until the decision.

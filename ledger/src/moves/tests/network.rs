@@ -175,6 +175,12 @@ impl Network {
         self.execute(id, Payload { batches: vec![Batch::of(list)], envelopes: Vec::new() })
     }
 
+    /// A block of a group with the envelopes that have arrived.
+    pub(super) fn receive(&mut self, id: u32) -> Executed {
+        let envelopes = self.deliver(id);
+        self.execute(id, Payload { batches: Vec::new(), envelopes })
+    }
+
     pub(super) fn backup(&mut self) -> Backup {
         self.groups().for_each(|id| self.flush(id));
         Backup(self.ledgers.iter().map(|it| it.store().clone()).collect(), self.sent.clone())

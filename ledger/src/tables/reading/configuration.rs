@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use witan_types::{Account, Change, Epoch, GroupId, Hash, Height, Wire as _};
 
-/// What operators may change, as the root group's store holds it.
+/// Reads the configuration from the root group's store.
 pub fn configuration(root: &dyn Store) -> Option<Configuration> {
     read(root, Record::Configuration)
 }

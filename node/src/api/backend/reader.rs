@@ -2,12 +2,15 @@
 
 mod chain;
 mod configuration;
+mod consistent;
 mod listing;
 mod locks;
 mod remote;
 mod scan;
 mod slot_load;
 mod state;
+
+pub(super) use consistent::Scanner;
 
 use super::ledgers::Ledgers;
 use std::sync::Arc;

@@ -1,235 +1,99 @@
 //! Strict (linearizable) reads.
 //!
-//! The node signs a transaction of gets and orders it like any other, so the result is a snapshot across groups that
-//! includes every earlier commit. Concurrent reads of the same groups share one transaction.
+//! A read takes its values from a cut, which needs only a poll of the shards' members. Where that fails, it falls back to
+//! a transaction.
 
 mod batcher;
+mod budget;
+mod fallback;
 
 pub(crate) use batcher::StrictRead;
+pub(super) use budget::Budget;
+pub(crate) use fallback::{Fallback, MAX_STRICT_READS, serve_strict_reads};
 
-use super::errors::{RETRY_AFTER_MS, stopping};
+use super::cuts::fresh_cut;
 use super::ledgers::Ledgers;
-use super::submitter::Submitter;
-use super::tracker::{Found, Tracker};
-use crate::remote::slot_moving;
-use batcher::{Batcher, Groups, ReadBatch};
-use futures::future::join_all;
-use std::collections::BTreeMap;
+use super::views::scan_item;
+use crate::health::metrics;
+use crate::runtime::Command;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
-use witan_ledger::execute::MAX_READ_BYTES;
-use witan_ledger::{AbortReason, FailureReason};
-use witan_replica::Origin;
-use witan_rpc::parameter::Wait;
-use witan_rpc::view::{ManyValues, ReadPoint, ReadView, ScanItem, TransactionState, TxStatusView};
-use witan_rpc::{NoSnapshot, NotReady, RpcError};
-use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, SecretKey, Transaction};
+use std::sync::mpsc::SyncSender;
+use witan_ledger::execute::{MAX_READ_BYTES, read_size};
+use witan_ledger::reads::{Cut, CutPoint};
+use witan_ledger::{Entry, Store as _};
+use witan_replica::host::{NoCut, Subject};
+use witan_rpc::RpcError;
+use witan_rpc::view::{ManyValues, ReadPoint};
+use witan_storage::LedgerStore;
+use witan_types::{GroupId, Height, Key};
 
-/// The lifetime of a strict read's transaction, which bounds its wait for locked keys.
-const LIFETIME: Duration = Duration::from_secs(5);
-/// The additional wait for the outcome. By then block time has passed the expiry too, if blocks are being produced.
-const GRACE: Duration = Duration::from_secs(5);
-/// The maximum number of pending strict reads, and also the capacity of their input channel.
-pub(crate) const MAX_STRICT_READS: usize = 4_096;
-
-/// Batches incoming strict reads into transactions until the channel closes.
-pub(crate) async fn serve_strict_reads(reader: Arc<StrictReader>, mut reads: mpsc::Receiver<StrictRead>) {
-    let (mut batcher, mut under_way) = (Batcher::default(), JoinSet::<Groups>::new());
-    loop {
-        let has_room = batcher.waiting() + under_way.len() < MAX_STRICT_READS;
-        tokio::select! {
-            read = reads.recv(), if has_room => match read {
-                Some(read) => batcher.add(Instant::now(), reader.groups_of(&read.keys), read),
-                None => return,
-            },
-            Some(ended) = under_way.join_next() => match ended {
-                Ok(groups) => batcher.ended(&groups),
-                Err(error) => tracing::error!(%error, "a strict read task failed"),
-            },
-            () = shards_read(batcher.next_due()) => {}
-        }
-        // Drain the channel, so that simultaneous reads share a batch.
-        while batcher.waiting() < MAX_STRICT_READS
-            && let Ok(read) = reads.try_recv()
-        {
-            batcher.add(Instant::now(), reader.groups_of(&read.keys), read);
-        }
-        for together in batcher.ready(Instant::now()) {
-            let reader = Arc::clone(&reader);
-            under_way.spawn(async move { reader.read_together(together).await });
-        }
-    }
-}
-
-/// Sleeps until `instant`, or forever if it is `None`.
-async fn shards_read(instant: Option<Instant>) {
-    match instant {
-        Some(instant) => sleep_until(instant).await,
-        None => std::future::pending().await,
-    }
-}
-
-/// Reads through consensus, with transactions that this node signs.
 #[derive(Debug)]
 pub(crate) struct StrictReader {
     pub(super) ledgers: Arc<Ledgers>,
-    pub(super) tracker: Arc<Tracker>,
-    pub(super) submitter: Arc<Submitter>,
-    /// The node's network identity key, which signs strict reads.
-    pub(super) node_key: SecretKey,
-    /// The channel to [`serve_strict_reads`].
-    pub(super) strict_reads: mpsc::Sender<StrictRead>,
+    pub(super) commands: SyncSender<Command>,
+    pub(crate) fallback: Arc<Fallback>,
 }
 
 impl StrictReader {
     pub(crate) async fn read_strictly(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
-        let (answer, told) = oneshot::channel();
-        match self.strict_reads.try_send(StrictRead { keys, answer }) {
-            Ok(()) => told.await.map_err(|_| stopping())?,
-            Err(mpsc::error::TrySendError::Full(_)) => {
-                Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
-            }
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(stopping()),
-        }
-    }
-
-    fn groups_of(&self, keys: &[Key]) -> Groups {
-        keys.iter().map(|key| self.ledgers.group_of(key)).collect()
-    }
-
-    /// Serves a batch with one transaction. On failure it retries each read separately, since the cause may affect only
-    /// some of them.
-    async fn read_together(&self, together: ReadBatch) -> Groups {
-        let keys = together.keys();
-        let ReadBatch { groups, reads } = together;
-        match self.read_once(keys).await {
-            Ok(read) => {
-                let values = by_key(&read);
-                for StrictRead { keys, answer } in reads {
-                    respond(answer, Ok(part_of(&values, read.at.clone(), &keys)));
-                }
-            }
-            Err(_) if reads.len() > 1 => {
-                let alone = reads.into_iter().filter(|read| !read.answer.is_closed());
-                join_all(alone.map(|read| self.read_alone(read))).await;
-            }
-            Err(unread) => reads.into_iter().for_each(|read| respond(read.answer, Err(unread.clone()))),
-        }
-        groups
-    }
-
-    async fn read_alone(&self, read: StrictRead) {
-        let StrictRead { keys, answer } = read;
-        let read = self.read_once(keys.clone()).await;
-        respond(answer, read.map(|read| part_of(&by_key(&read), read.at.clone(), &keys)));
-    }
-
-    async fn read_once(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
-        let transaction = self.read_of(keys).sign(&self.node_key);
-        let timeout = LIFETIME.saturating_add(GRACE);
-        let pooled = IdentifiedTransaction::from(transaction);
-        let group = self.ledgers.coordinator_of(&pooled)?;
-        let (id, deadline) = (pooled.id(), Instant::now() + timeout);
-        let direct = async {
-            if self.ledgers.remote.has(group) {
-                return self.submitter.submit_remote(group, pooled, Wait::Committed, deadline).await;
-            }
-            let status =
-                self.submitter.submit_to_owner(Origin::Local, pooled, Wait::Committed, deadline).await?;
-            // The key may have moved to a remote group since `group` was chosen.
-            match status.group.filter(|group| self.ledgers.remote.has(*group)) {
-                Some(_) => self.tracker.find_anywhere(id).await.ok_or_else(slot_moving),
-                None => Ok(self.tracker.found_here(status)),
-            }
+        metrics::strict_read();
+        let reason = match fresh_cut(&self.commands, Subject::Keys(keys.iter().cloned().collect())).await? {
+            Ok(cut) => match self.read_cut(&cut, &keys)? {
+                Some(values) => return Ok(values),
+                None => "expired",
+            },
+            Err(NoCut::NotHosted) => "not_hosted",
+            Err(NoCut::NoQuorum) => "no_quorum",
+            Err(NoCut::Conflict) => "conflict",
+            Err(NoCut::Timeout | NoCut::Busy) => "timeout",
         };
-        let found = self.tracker.following_moves(id, Wait::Committed, direct).await;
-        match found {
-            Ok(found) => reads_of(found),
-            Err(RpcError::WaitTimeout { .. }) if self.ledgers.shared.is_stopping() => Err(stopping()),
-            Err(RpcError::WaitTimeout { .. }) if self.lacks_quorum(group) => {
-                let detail = format!("group {group} has no quorum, so it can't serve a strict read");
-                Err(RpcError::NotReady { reason: NotReady::NoQuorum, detail })
+        metrics::strict_read_fallback(reason);
+        self.fallback.read(keys).await
+    }
+
+    /// Reads the keys of a cut. Returns `None` if a TTL has ended.
+    fn read_cut(&self, cut: &Cut, keys: &[Key]) -> Result<Option<ManyValues>, RpcError> {
+        let (mut items, mut at, mut bytes) = (Vec::with_capacity(keys.len()), None, 0);
+        for key in keys {
+            let (group, point) =
+                cut.owner(key).ok_or_else(|| RpcError::internal("a cut lacks one of its keys"))?;
+            let Ok(entry) = cut.read(key, entry_at(self.ledgers.store(group)?, key, point.height)) else {
+                return Ok(None);
+            };
+            bytes += read_size(key, entry.as_ref());
+            if bytes > MAX_READ_BYTES {
+                return Err(too_large());
             }
-            Err(RpcError::WaitTimeout { .. }) => Err(RpcError::ReadAborted { reason: NoSnapshot::Deadline }),
-            Err(error) => Err(error),
+            // A single key is reported at a block that has its value. Other keys may have changed by that block.
+            let applied = cut.applied_in(key).filter(|_| keys.len() == 1);
+            at.get_or_insert(read_point(group, applied.unwrap_or(point)));
+            items.push(scan_item(key, entry.as_ref()));
         }
-    }
-
-    /// Whether a hosted group currently lacks a quorum.
-    fn lacks_quorum(&self, group: GroupId) -> bool {
-        self.ledgers.shared.view(group).is_some_and(|view| !view.status.has_quorum)
-    }
-
-    /// Builds the transaction that reads `keys`.
-    fn read_of(&self, keys: Vec<Key>) -> Transaction {
-        let lifetime_ms = self.ledgers.genesis.parameters.max_tx_lifetime_ms / 2;
-        let lifetime_ms = lifetime_ms.min(u64::try_from(LIFETIME.as_millis()).unwrap_or(u64::MAX));
-        Transaction {
-            chain: self.ledgers.chain,
-            signer: Account(self.node_key.public()),
-            salt: rand::random(),
-            expires_at_ms: self.now_ms().saturating_add(lifetime_ms),
-            checks: Vec::new(),
-            ops: keys.into_iter().map(|key| Op::Get { key }).collect(),
+        let heights: Vec<ReadPoint> =
+            cut.points().iter().map(|(group, it)| read_point(*group, *it)).collect();
+        for ReadPoint { group, height, .. } in &heights {
+            self.ledgers.require_retained(*group, *height)?;
+            self.ledgers.require_kept(*group, *height)?;
         }
-    }
-
-    /// Returns the later of the local clock and the latest block time, so that a slow clock cannot produce transactions
-    /// that have already expired.
-    fn now_ms(&self) -> u64 {
-        let blocks = self.ledgers.shared.views().into_iter().map(|view| view.status.tip.time_ms);
-        blocks.fold(self.ledgers.shared.clock.wall_ms(), u64::max)
+        let values = ManyValues { items, at: at.into_iter().collect(), heights, out_of_touch: false };
+        self.ledgers.unless_installing(Ok(Some(values)))
     }
 }
 
-fn reads_of(found: Found) -> Result<ManyValues, RpcError> {
-    let TxStatusView { status: state, result, group, height, .. } = found.status;
-    let result = result.unwrap_or_default();
-    if state != TransactionState::Committed {
-        return Err(no_snapshot(result.reason.as_deref()));
-    }
-    let decided =
-        group.zip(height).ok_or_else(|| RpcError::internal("the strict read has no deciding block"))?;
-    let block_id = found
-        .block_id
-        .ok_or_else(|| RpcError::internal("the block that decided the strict read is missing"))?;
-    let at = ReadPoint { group: decided.0, height: decided.1, block_id };
-    let item = |ReadView { key, value, version, encoding, expires_at_ms, .. }| ScanItem {
-        key,
-        value,
-        version,
-        encoding,
-        expires_at_ms,
-    };
-    Ok(ManyValues { items: result.reads.into_iter().map(item).collect(), at: vec![at], out_of_touch: false })
+/// A key's entry at a recent height. A point lookup usually suffices.
+fn entry_at(store: &LedgerStore, key: &Key, height: Height) -> Option<Entry> {
+    let latest = store.entry(key);
+    // A later block may be written at any moment, so the tip is read second.
+    if store.tip() == Some(height) { latest } else { store.entry_at(key, height) }
 }
 
-fn by_key(read: &ManyValues) -> BTreeMap<&[u8], &ScanItem> {
-    read.items.iter().map(|item| (item.key.bytes(), item)).collect()
+fn read_point(group: GroupId, CutPoint { height, block_id, .. }: CutPoint) -> ReadPoint {
+    ReadPoint { group, height, block_id }
 }
 
-/// Extracts one request's keys from a batch's result, in request order.
-fn part_of(values: &BTreeMap<&[u8], &ScanItem>, at: Vec<ReadPoint>, keys: &[Key]) -> ManyValues {
-    let items = keys.iter().filter_map(|key| values.get(key.0.as_slice())).map(|item| (*item).clone());
-    ManyValues { items: items.collect(), at, out_of_touch: false }
-}
-
-/// Sends a result, ignoring clients that have disconnected.
-fn respond(answer: oneshot::Sender<Result<ManyValues, RpcError>>, read: Result<ManyValues, RpcError>) {
-    drop(answer.send(read));
-}
-
-/// Maps an uncommitted read to an error. Expiry means that it was blocked in its first group, or that no block was
-/// produced.
-fn no_snapshot(reason: Option<&str>) -> RpcError {
-    if reason == Some(FailureReason::ReadTooLarge.name()) {
-        let expected = format!("keys whose values total at most {MAX_READ_BYTES} bytes for a strict read");
-        return RpcError::parameter("keys", expected);
-    }
-    let conflict = reason == Some(AbortReason::Conflict.name());
-    let reason = if conflict { NoSnapshot::Conflict } else { NoSnapshot::Deadline };
-    RpcError::ReadAborted { reason }
+fn too_large() -> RpcError {
+    RpcError::parameter(
+        "keys",
+        format!("keys whose values total at most {MAX_READ_BYTES} bytes for a strict read"),
+    )
 }

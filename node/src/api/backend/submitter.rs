@@ -21,7 +21,6 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use witan_ledger::Origin;
 use witan_ledger::configuration::{SignedRecovery, reading as configuration};
-use witan_ledger::execute::keys;
 use witan_replica::Admission;
 use witan_replica::Standing;
 use witan_replica::host::state_sync::SyncPhase;
@@ -396,21 +395,6 @@ impl Submitter {
             .wait_for(id)
             .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
-        let is_cross_shard =
-            keys(&pooled.transaction).skip(1).any(|key| self.ledgers.group_of(&key) != group);
-        let _turn = if is_cross_shard {
-            let turn = self.ledgers.shared.contention.wait_turn(
-                &pooled,
-                self.ledgers.shared.clock.wall_ms(),
-                deadline,
-            );
-            tokio::select! {
-                turn = Box::pin(turn) => Some(turn),
-                () = told.as_mut() => None,
-            }
-        } else {
-            None
-        };
         let submitted = self.dispatch(origin, [(group, pooled)])?;
         select(told.as_mut(), pin!(submitted.objection())).await;
         // Check the admission even after a notification: a forgery has the same id as the transaction it copies.

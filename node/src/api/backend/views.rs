@@ -63,7 +63,19 @@ pub(super) fn scan_item(key: &Key, entry: Option<&Entry>) -> ScanItem {
         version: version_of(entry),
         expires_at_ms: entry.and_then(Entry::expires_at_ms),
         encoding: None,
+        provisional: false,
     }
+}
+
+/// The size of an item's key and value.
+pub(super) fn size_of_item(item: &ScanItem) -> usize {
+    item.key.bytes().len()
+        + match &item.value {
+            Some(ValueView::Bytes(bytes)) => bytes.bytes().len(),
+            Some(ValueView::List(items)) => items.iter().map(|item| item.bytes().len()).sum(),
+            Some(ValueView::Counter(_) | ValueView::Balance(_)) => size_of::<u128>(),
+            None => 0,
+        }
 }
 
 pub(super) fn accepted(id: TxId) -> TxStatusView {

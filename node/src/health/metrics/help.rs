@@ -26,6 +26,11 @@ const COUNTERS: &[(&str, &str)] = &[
     ("witan_peer_misbehaviours_total", "Protocol violations by peers"),
     ("witan_rpc_errors_total", "RPC calls that returned an error"),
     ("witan_rpc_rate_limited_total", "RPC calls refused by the rate limit or rpc.max_calls"),
+    ("witan_strict_reads_total", "Strict reads that clients requested"),
+    (
+        "witan_strict_read_fallbacks_total",
+        "Strict reads that a poll could not serve, and that needed a transaction",
+    ),
     ("witan_log_lines_dropped_total", "Log lines lost because stderr blocked or failed"),
     ("witan_state_sync_rejected_total", "Invalid state sync responses from peers"),
     ("witan_state_sync_served_bytes_total", "Snapshot bytes sent to peers"),

@@ -1,13 +1,13 @@
 //! Reads of state, and where keys live.
 
-use super::{Handle, Service, page, write_as};
+use super::{Handle, Service, consistent, page, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
     GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListHandoffs, ListLocks, ListMoves,
-    ListShards, MAX_KEYS, MAX_PAGE, ScanKeys,
+    ListShards, MAX_KEYS, MAX_PAGE, ScanEntries,
 };
-use crate::parameter::At;
+use crate::parameter::{At, Order};
 use crate::server::cursor::{self, LockCursor, ScanCursor};
 use crate::server::paging::Paging;
 use crate::server::{LockNext, ScanNext, ScanRange};
@@ -69,7 +69,7 @@ fn only_strict(at: Option<At>, prove: Option<bool>) -> Result<(), RpcError> {
 async fn strict_state(service: &Service, key: Key) -> Result<view::StateValue, RpcError> {
     let ManyValues { items, at, .. } = service.backend.strict_states(vec![key]).await?;
     let (item, at) = items.into_iter().next().zip(at.into_iter().next()).ok_or_else(no_answer)?;
-    let view::ScanItem { key, value, version, expires_at_ms, encoding } = item;
+    let view::ScanItem { key, value, version, expires_at_ms, encoding, .. } = item;
     Ok(view::StateValue {
         key,
         value,
@@ -149,7 +149,7 @@ impl Handle for GetManyStates {
     }
 }
 
-impl ScanKeys {
+impl ScanEntries {
     pub(in crate::server) fn range(&self) -> Result<ScanRange, RpcError> {
         let encoding = self.encoding.unwrap_or_default();
         let read = |name, text: &Option<String>| {
@@ -157,7 +157,7 @@ impl ScanKeys {
         };
         let (prefix, start, end) =
             (read("prefix", &self.prefix)?, read("start", &self.start)?, read("end", &self.end)?);
-        let mut range = ScanKeys::range_of(prefix, start, end)?;
+        let mut range = ScanEntries::range_of(prefix, start, end)?;
         if range.start.is_empty() {
             range.start = FIRST_KEY.to_vec();
         }
@@ -181,11 +181,21 @@ impl ScanKeys {
     }
 }
 
-impl Handle for ScanKeys {
+impl Handle for ScanEntries {
     async fn handle(self, service: &Service) -> Result<view::ScanPage, RpcError> {
         let (limit, range) = (page(self.limit)?, self.range()?);
         let (mut began, mut from) = (self.at.unwrap_or_default(), None);
         let is_reverse = self.reverse == Some(true);
+        if self.consistent == Some(true) {
+            if began != At::Latest {
+                let expected =
+                    "no value together with consistent, because a consistent scan chooses its own blocks";
+                return Err(RpcError::parameter("at", expected));
+            }
+            let order = if is_reverse { Order::Desc } else { Order::Asc };
+            let page = consistent::scan(service, (range, order), limit, self.cursor.as_deref()).await?;
+            return Ok(write_as(page, self.encoding));
+        }
         let (mut at, mut map, mut blocks) = (began, None::<u64>, Vec::new());
         let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
         if let Some(text) = paging.cursor {
@@ -213,7 +223,9 @@ impl Handle for ScanKeys {
             paging.next(text, next.blocks(paging.groups(), map.is_some()))
         });
         let (at, out_of_touch) = (slice.at, service.backend.is_out_of_touch(slice.at.group));
-        Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at, out_of_touch }, self.encoding))
+        let page =
+            view::ScanPage { items: slice.items, next_cursor, at, positions: Vec::new(), out_of_touch };
+        Ok(write_as(page, self.encoding))
     }
 }
 

@@ -90,7 +90,7 @@ impl Reading {
                     slice => slice?,
                 };
                 Ok(page(place, slice, |ChangedKey { item, previous, has_expired }, at, next| {
-                    let ScanItem { key, value, version, encoding: fallback, expires_at_ms } = item;
+                    let ScanItem { key, value, version, encoding: fallback, expires_at_ms, .. } = item;
                     let (expired, previous) = (has_expired.then_some(true), previous.map(Box::new));
                     let change = StateChange {
                         key,

@@ -268,7 +268,7 @@ impl Backend for FakeNode {
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {
         let items = keys.iter().map(|key| self.item(&key.0)).collect();
-        Ok(ManyValues { items, at: vec![self.point(at)?], out_of_touch: false })
+        Ok(ManyValues { items, at: vec![self.point(at)?], heights: Vec::new(), out_of_touch: false })
     }
 
     async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {

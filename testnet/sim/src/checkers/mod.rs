@@ -15,6 +15,7 @@ mod locking;
 pub(crate) mod model;
 mod order;
 mod ownership;
+pub(crate) mod reads;
 pub(crate) mod recorder;
 mod seals;
 #[cfg(test)]

@@ -70,14 +70,14 @@ impl World {
         }
     }
 
-    /// Reports a peer's release in the scenarios in which that matters: branches can differ, or votes are collected.
+    /// Reports a peer's release in the scenarios in which that matters: branches can differ, members are polled, or votes are collected.
     pub(crate) fn identify(&mut self, at: usize, group: GroupId, peer: witan_types::NodeId) {
         let collects = self.scenario.nodes >= LARGE_GROUP
             && [Some(self.home(at)), self.index_of(&peer)]
                 .into_iter()
                 .flatten()
                 .all(|node| !self.is_old_release(node));
-        if group == GroupId::ROOT && (self.scenario.recovers() || collects) {
+        if group == GroupId::ROOT && (self.scenario.recovers() || self.scenario.reads() || collects) {
             self.step(at, group, Event::PeerProtocol(peer, Some(witan_types::NEWEST_PROTOCOL)));
         }
     }

@@ -245,6 +245,7 @@ impl World {
                 self.trace.event(self.now_us, at, TraceEvent::Fault(format!("group {group}: {report:?}")));
                 self.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
             }
+            Action::Read(id, cut) => self.queue_answer(at, id, cut),
             Action::Unsupported(protocol) => self.on_unsupported(at, group, protocol),
         }
     }
@@ -391,6 +392,9 @@ impl World {
                 if self.scenario.has_epochs() {
                     self.check_epoch_block(at, commit);
                 }
+                if self.scenario.reads() {
+                    self.reads.checker.executed(commit, |key| self.ownership.serves(group, key));
+                }
                 let ascends = self.hosted(at, group).order.executes(commit.outcome.height);
                 let agrees = self.checkers(group).agreement.executed(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));
@@ -474,6 +478,7 @@ impl World {
                 self.record_group_result(group, verdict);
             }
             self.meter_commit(at, commit);
+            self.follow_up(commit);
         }
     }
 }

@@ -74,6 +74,8 @@ pub struct Report {
     pub moves: MoveCounts,
     /// The recoveries; all 0 unless the run has [`Epochs::Recovering`](crate::Epochs::Recovering).
     pub recoveries: RecoveryCounts,
+    /// The strict reads and scans; all 0 unless the run has [`Plan::Reads`](crate::Plan::Reads).
+    pub reads: ReadCounts,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsupported: BTreeMap<usize, u32>,
@@ -166,6 +168,23 @@ pub struct MoveCounts {
     pub retired_shards: u64,
 }
 
+/// Counts of the strict reads and consistent scans.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ReadCounts {
+    /// Strict reads that a poll served.
+    pub polled: u64,
+    /// Strict reads that needed a transaction.
+    pub fallbacks: u64,
+    /// Strict reads that began before the first fault, at a node that hosts all shards.
+    pub calm: u64,
+    /// Those of them that a poll served.
+    pub calm_polled: u64,
+    /// Consistent scans that got a view.
+    pub scans: u64,
+}
+
 /// Counts of the recoveries, and of the situations that they met.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -232,6 +251,10 @@ impl fmt::Display for Report {
                 f,
                 "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
             )?;
+        }
+        let ReadCounts { polled, fallbacks, scans, .. } = self.reads;
+        if polled + fallbacks > 0 {
+            write!(f, "{polled} reads by a poll, {fallbacks} fallbacks, {scans} scans, ")?;
         }
         let RecoveryCounts { of_root, of_shards, restores, .. } = self.recoveries;
         if of_root + of_shards > 0 {

@@ -93,6 +93,8 @@ impl TraceEvent {
             TraceEvent::Timer(Timer::Revalidate) => ([1, 4, 0], &[]),
             TraceEvent::Timer(Timer::Due) => ([1, 5, 0], &[]),
             TraceEvent::Timer(Timer::Seal) => ([1, 6, 0], &[]),
+            TraceEvent::Timer(Timer::Reads) => ([1, 7, 0], &[]),
+            TraceEvent::Timer(Timer::LookAhead) => ([1, 8, 0], &[]),
             TraceEvent::RecordsDurable(seq) => ([2, *seq, 0], &[]),
             TraceEvent::BatchesDurable(number) => ([3, *number, 0], &[]),
             TraceEvent::LedgerWritten(seq) => ([4, *seq, 0], &[]),

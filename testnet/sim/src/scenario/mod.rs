@@ -226,6 +226,9 @@ pub enum CannotRun {
     /// Recoveries were requested with attackers, without a spare node, or with another plan than random faults.
     #[error("recoveries need random faults, a spare node and honest validators: omit --byzantine")]
     Recoveries,
+    /// Reads were requested together with recoveries, or with another plan than random faults.
+    #[error("reads need random faults, and are not checked across recoveries: omit --recover")]
+    Reads,
 }
 
 impl fmt::Display for Scenario {
@@ -260,6 +263,9 @@ impl fmt::Display for Scenario {
         }
         if self.prunes() {
             f.write_str(" --prune")?;
+        }
+        if self.reads() {
+            f.write_str(" --reads")?;
         }
         if !self.members.is_empty() && prospect.is_none() {
             let name = |index: &u16| format!("n{index}");
@@ -362,6 +368,13 @@ impl Scenario {
         }
     }
 
+    /// Adds strict reads and consistent scans. Call it after the methods that change the plan.
+    #[must_use]
+    pub fn with_reads(self) -> Scenario {
+        let plan = Plan::Reads(Box::new(self.inner_plan().clone()));
+        self.planned(plan)
+    }
+
     /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
@@ -424,6 +437,9 @@ impl Scenario {
         if self.recovers() && (self.attacks != Attacks::None || self.followers == 0 || !is_random) {
             return Err(CannotRun::Recoveries);
         }
+        if self.reads() && (self.recovers() || !is_random) {
+            return Err(CannotRun::Reads);
+        }
         if self.attacks == Attacks::None {
             return Ok(());
         }
@@ -485,10 +501,22 @@ impl Scenario {
         if let Plan::Epochs(epochs, _) = self.plan { Some(epochs) } else { None }
     }
 
-    /// Returns the plan without its epoch changes.
+    pub(crate) fn reads(&self) -> bool {
+        match &self.plan {
+            Plan::Epochs(_, inner) => matches!(**inner, Plan::Reads(_)),
+            plan => matches!(plan, Plan::Reads(_)),
+        }
+    }
+
+    /// The delay of the first fault, in microseconds.
+    pub(crate) fn calm_us(&self) -> u64 {
+        if self.reads() { crate::workload::reads::CALM_US } else { 0 }
+    }
+
+    /// Returns the plan without its epoch changes and reads.
     pub(crate) fn inner_plan(&self) -> &Plan {
         let mut plan = &self.plan;
-        while let Plan::Epochs(_, inner) = plan {
+        while let Plan::Epochs(_, inner) | Plan::Reads(inner) = plan {
             plan = inner;
         }
         plan

@@ -11,6 +11,7 @@ use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
 use crate::workload::overload::{self, Overload};
 use crate::workload::prediction::Prospect;
+use crate::workload::reads;
 use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,6 +72,9 @@ pub enum Plan {
     },
     /// A disturbance of a network on modelled hardware, with the node's queues.
     Overload(Overload),
+    /// A plan of random faults in which clients also make strict reads and consistent scans. The faults start later, to
+    /// show how many reads need no transaction. It goes inside [`Plan::Epochs`].
+    Reads(Box<Plan>),
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -121,9 +125,12 @@ impl World {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         match self.scenario.inner_plan() {
-            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) => {
+            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
-                self.schedule(1_000_000, SimEvent::InjectFault);
+                self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
+                if self.scenario.reads() {
+                    self.schedule(reads::FIRST_US, SimEvent::ReadTick);
+                }
                 if self.scenario.recovers() {
                     self.begin_recoveries();
                 }
@@ -164,7 +171,7 @@ impl World {
     /// Runs the plan's action that is due.
     pub(crate) fn plan_step(&mut self) {
         match *self.scenario.inner_plan() {
-            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) | Plan::Epochs(..) => {}
+            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) => {}
             Plan::CrashInMove { .. } => {
                 (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
                 self.apply_faults();

@@ -196,6 +196,39 @@ impl Clients {
         Some((vec![], std::iter::once(append).chain(lists.map(|key| Op::Get { key })).collect()))
     }
 
+    /// Draws the keys of a strict read: all balances, some lists, some leases and their counters, or any few.
+    pub(crate) fn keys_to_read(&self, random: &mut Random, has_leases: bool) -> Vec<Key> {
+        let kind = random.below(8);
+        if kind < 2 {
+            return self.balances().collect();
+        }
+        let count = random.within(1..=4);
+        let mut draw = || {
+            let shard = self.shards.get(&self.draw(random)?)?;
+            match (kind, random.below(3)) {
+                (2 | 3, _) => drawn(&shard.lists, random),
+                (4 | 5, which) if has_leases => {
+                    Some(super::leases::key(if which == 0 { "stock" } else { "lease" }, random))
+                }
+                (_, 0) => drawn(&shard.keys, random),
+                _ => drawn(&shard.counters, random),
+            }
+        };
+        (0..count).filter_map(|_| draw()).collect()
+    }
+
+    /// Generates the transaction that reads these keys.
+    pub(crate) fn read_of(
+        &mut self,
+        random: &mut Random,
+        wall_ms: u64,
+        keys: &[Key],
+    ) -> Option<SignedTransaction> {
+        let (group, ops) =
+            (self.draw(random)?, keys.iter().map(|key| Op::Get { key: key.clone() }).collect());
+        self.sign(random, wall_ms.saturating_add(self.lifetime_ms), group, (vec![], ops))
+    }
+
     /// Returns the keys of all client balances.
     fn balances(&self) -> impl Iterator<Item = Key> {
         let signers = self.shards.values().flat_map(|shards| &shards.signers);

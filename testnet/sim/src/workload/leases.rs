@@ -7,7 +7,7 @@ use crate::checkers::model::PREFIX;
 use crate::random::Random;
 use witan_types::{Check, Key, Op};
 
-fn key(kind: &str, random: &mut Random) -> Key {
+pub(super) fn key(kind: &str, random: &mut Random) -> Key {
     Key(format!("{PREFIX}{kind}-{}", random.below(4)).into_bytes())
 }
 

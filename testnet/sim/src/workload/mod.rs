@@ -8,4 +8,5 @@ pub(crate) mod moves;
 pub(crate) mod operators;
 pub(crate) mod overload;
 pub(crate) mod prediction;
+pub(crate) mod reads;
 pub(crate) mod shards;

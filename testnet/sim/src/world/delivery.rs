@@ -77,6 +77,7 @@ impl World {
                 self.trace.event_in(self.now_us, at, group, TraceEvent::Fault("asks to rejoin".into()));
                 self.step(at, group, Event::Rejoin);
             }
+            ReplicaEvent::Answer { id, cut, clock_ms } => self.on_answer(at, id, *cut, clock_ms),
             ReplicaEvent::Reshard => self.reshard(at),
             ReplicaEvent::Rewinding { was_idle } => self.continue_rewind(at, group, was_idle),
             ReplicaEvent::Load(list) => self.admit(at, group, list),

@@ -34,15 +34,18 @@ use crate::workload::moves::MoveWorkload;
 use crate::workload::operators::SimOperators;
 use crate::workload::overload::OverloadWatch;
 use crate::workload::prediction::{LoadMeter, Prediction};
+use crate::workload::reads::ReadWorkload;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
 use witan_ledger::Directory;
+use witan_ledger::reads::Cut;
 use witan_replica::attack::Attack;
+use witan_replica::host::NoCut;
 use witan_replica::host::inbound::Size;
 use witan_replica::{Now, Timer, WriteSeq};
-use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId, SecretKey};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, SecretKey};
 
 /// Interval of the periodic checks, in microseconds.
 pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
@@ -115,6 +118,12 @@ pub(crate) enum ReplicaEvent {
     },
     /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
+    /// The host has ended a read, at this time of its clock.
+    Answer {
+        id: u64,
+        cut: Box<Result<Cut, NoCut>>,
+        clock_ms: u64,
+    },
 }
 
 /// An entry of the event queue.
@@ -125,6 +134,9 @@ pub(crate) enum SimEvent {
     /// A `Node` event whose modelled CPU time has elapsed.
     CpuDone(usize, u64, NodeEvent),
     ClientTick,
+    ReadTick,
+    /// A client reads these keys.
+    Read(Vec<Key>),
     OperatorTick,
     EpochTick,
     /// The plan's next action is due.
@@ -181,6 +193,7 @@ pub(crate) struct World {
     pub(crate) locking: Locking,
     pub(crate) ownership: Ownership,
     pub(crate) moves: MoveWorkload,
+    pub(crate) reads: ReadWorkload,
     pub(crate) recoveries: Recoveries,
     pub(crate) stall: StallWatch,
     pub(crate) crash_points: CrashPoints,
@@ -245,6 +258,7 @@ impl World {
             locking: Locking::default(),
             ownership: Ownership::new(&genesis),
             moves: MoveWorkload::default(),
+            reads: ReadWorkload::default(),
             recoveries: Recoveries::new(&scenario),
             stall: StallWatch::default(),
             crash_points: CrashPoints::default(),
@@ -417,6 +431,8 @@ impl World {
                 }
             }
             SimEvent::ClientTick => self.client_tick(),
+            SimEvent::ReadTick => self.read_tick(),
+            SimEvent::Read(keys) => self.read_strictly(keys),
             SimEvent::OperatorTick => self.operator_tick(),
             SimEvent::EpochTick => self.epoch_tick(),
             SimEvent::PlanStep => self.plan_step(),

@@ -80,6 +80,9 @@ impl World {
             let reads_all = self.clients.reads_all_balances(transaction);
             return self.recoveries.timeline.submitted(self.now_us, transaction, reads_all);
         }
+        if self.scenario.reads() {
+            self.reads.checker.submitted(transaction);
+        }
         self.model.submitted(transaction);
         self.recorder.invoke(self.now_us, transaction);
         if self.clients.reads_all_balances(transaction) {
@@ -118,7 +121,7 @@ impl World {
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
         let least =
             if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US / divisor };
-        if self.now_us >= most || (self.counts && self.now_us >= least) {
+        if self.now_us >= most || (self.counts && self.now_us >= least + self.scenario.calm_us()) {
             return if self.scenario.prunes() { self.settle() } else { self.heal() };
         }
         let pause = self.random.within(20_000..=900_000);
@@ -208,6 +211,7 @@ impl World {
     pub(crate) fn crash(&mut self, at: usize) {
         self.trace.event(self.now_us, at, TraceEvent::Crash);
         self.crashes += 1;
+        self.cancel_reads(at);
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));
         let directory = self.signed_directory();

@@ -191,6 +191,7 @@ impl World {
             epochs: self.epoch_counts(),
             moves: self.move_counts(),
             recoveries: self.recoveries.counts,
+            reads: self.reads.counts,
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,

@@ -22,6 +22,7 @@ pub(super) fn verify(
         entries.len()
     );
     let item = |SlotEntry { key, entry }: SlotEntry| ScanItem {
+        provisional: false,
         key: key.0.into(),
         expires_at_ms: entry.expires_at_ms(),
         value: Some(value_view(entry.value)),

@@ -52,6 +52,12 @@ pub(super) fn cases(world: &World) -> Vec<Case> {
         case("state_getMany", json!({"keys": []}), json!({"items": [], "at": []})),
         case("state_scan", json!({"prefix": "0x"}), page.clone()),
         case("state_scan", json!({"prefix": "0x", "reverse": true}), page.clone()),
+        case(
+            "state_scan",
+            json!({"prefix": hex_key("conformance/"), "consistent": true, "limit": 1}),
+            json!({"items": [item], "nextCursor": "<text>", "group": 1, "height": "<number>", "blockId": "<hash>",
+                "positions": [{"group": "<number>", "height": "<number>", "generation": "<text>"}]}),
+        ),
         case("state_scan", json!({"prefix": hex_key("conformance/"), "limit": 1}), page.clone()),
         case("state_scan", json!({"start": "0x61", "end": "0x62", "limit": 1000, "at": "latest"}), page),
         case("state_account", json!({"account": world.accounts[1]}), account.clone()),

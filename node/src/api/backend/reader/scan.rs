@@ -16,10 +16,10 @@ use witan_storage::LedgerStore;
 use witan_types::{GroupId, Key};
 
 /// A page ends once its keys and values exceed this size.
-const SCAN_BYTES: usize = 1024 * 1024;
+pub(super) const SCAN_BYTES: usize = 1024 * 1024;
 /// The maximum number of history entries visited per page, even if that leaves it empty. Entries of deleted or later
 /// keys count too. A full page needs three steps per key.
-const SCAN_STEPS: usize = 8_192;
+pub(super) const SCAN_STEPS: usize = 8_192;
 /// The first shard; the root group has no user keys.
 const FIRST_WITH_KEYS: GroupId = GroupId(1);
 
@@ -121,7 +121,7 @@ impl Reader {
 }
 
 /// The part of a range that is left when `next` is the next key.
-fn remainder(range: &ScanRange, order: Order, next: Vec<u8>) -> ScanRange {
+pub(super) fn remainder(range: &ScanRange, order: Order, next: Vec<u8>) -> ScanRange {
     match order {
         Order::Asc => ScanRange { start: next, end: range.end.clone() },
         Order::Desc => ScanRange { start: range.start.clone(), end: Some([next, vec![0]].concat()) },
@@ -129,7 +129,7 @@ fn remainder(range: &ScanRange, order: Order, next: Vec<u8>) -> ScanRange {
 }
 
 /// Scans one shard until the page is full or `steps` is exhausted.
-fn scan(
+pub(super) fn scan(
     store: &LedgerStore,
     (range, order, slots): (&ScanRange, Order, Option<&SlotSet>),
     limit: usize,

@@ -109,7 +109,7 @@ impl Reader {
         }
         let mut hosted = points.values().filter(|point| self.ledgers.stores.contains_key(&point.group));
         hosted.try_for_each(|point| self.ledgers.require_retained(point.group, point.height))?;
-        Ok(ManyValues { items, at: points.into_values().collect(), out_of_touch: false })
+        Ok(ManyValues { items, at: points.into_values().collect(), heights: Vec::new(), out_of_touch: false })
     }
 
     pub(crate) async fn read_account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {

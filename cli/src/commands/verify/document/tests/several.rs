@@ -109,6 +109,7 @@ fn slot_document_with(first: &[u8]) -> Value {
     let tree = Tree::new(0..SLOTS, 0).update(hashes.map(|(key, hash)| (key, Some(*hash))));
     let header = sealed(1, 4, |outcome| outcome.state_root = tree.root());
     let item = |it: &SlotEntry| ScanItem {
+        provisional: false,
         key: it.key.0.clone().into(),
         value: Some(value_view(it.entry.value.clone())),
         version: it.entry.version.0,

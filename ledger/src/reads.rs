@@ -1,0 +1,79 @@
+//! Reads across shards that take no locks.
+//!
+//! A reader notes a [`Draft`] at the latest blocks of its own ledgers. It holds the values stored there, plus the prepared
+//! parts that their coordinators had committed by then. The draft waits until the participants have applied those parts,
+//! which gives them their versions, and then becomes a [`Cut`]. Freshness is the caller's task: see docs/protocol.md,
+//! "Strict reads".
+
+mod cut;
+mod draft;
+
+pub use cut::{Cut, CutPoint, Expired, Patches};
+pub use draft::{Draft, Obstacle};
+
+use crate::execute::{GroupState, StateView};
+use crate::ledger::Ledger;
+use crate::model::slots::{SLOTS, slot_of};
+use crate::model::value::Entry;
+use crate::store::Store;
+use std::collections::BTreeMap;
+use std::fmt;
+use witan_types::{GroupId, Height, Key, TxId};
+
+/// The shards from which a node can read.
+pub type Shards<'a> = BTreeMap<GroupId, ShardState<'a>>;
+
+/// A ledger after its latest block, whatever the type of its store.
+#[derive(Clone, Copy)]
+pub struct ShardState<'a> {
+    point: CutPoint,
+    flushed: Option<Height>,
+    state: &'a GroupState,
+    entries: &'a dyn StateView,
+}
+
+impl fmt::Debug for ShardState<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.point.fmt(f)
+    }
+}
+
+impl<S: Store> StateView for Ledger<S> {
+    fn entry(&self, key: &Key) -> Option<Entry> {
+        Ledger::entry(self, key)
+    }
+}
+
+impl<'a> ShardState<'a> {
+    /// The present state of a ledger.
+    pub fn of<S: Store>(ledger: &'a Ledger<S>) -> ShardState<'a> {
+        let (tip, block_id) = (ledger.tip(), ledger.tip_outcome().block_id);
+        let point = CutPoint { height: tip.height, block_id, time_ms: tip.time_ms };
+        ShardState { point, flushed: ledger.flushed_height(), state: ledger.state(), entries: ledger }
+    }
+
+    /// Whether the shard owns any slot.
+    pub fn has_slots(&self) -> bool {
+        (0..SLOTS).any(|slot| self.state.ownership().owns_slot(slot))
+    }
+
+    /// Whether the shard has frozen this slot, or any, for a move. The target may already take writes.
+    fn has_frozen(&self, slot: Option<u16>) -> bool {
+        let mut frozen = self.state.moves().senders().filter(|(_, sender)| sender.frozen_at().is_some());
+        frozen.any(|(plan, _)| slot.is_none_or(|slot| plan.slots.contains(slot)))
+    }
+
+    fn serves(&self, key: &Key) -> bool {
+        self.state.ownership().owns(key) && !self.has_frozen(Some(slot_of(key)))
+    }
+
+    /// Whether this state has consumed a message that `source` has yet to send.
+    fn is_ahead_of(&self, source: &ShardState<'_>) -> bool {
+        let (own, other) = (self.state.group().id, source.state.group().id);
+        self.state.channels().consumed(other) > source.state.channels().sent(own)
+    }
+
+    fn is_deciding(&self, id: &TxId) -> bool {
+        self.state.coordinator().get(id).is_some()
+    }
+}
