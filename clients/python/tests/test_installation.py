@@ -20,7 +20,7 @@ class InstallationTest(WithNetwork):
         flags = ["--no-compile", "--no-index", "--find-links", Path(sys.prefix, "dependencies")]
         self.command(sys.executable, "-m", "pip", "--python", python, "install", *flags, requirement)
         self.assertTrue(list(venv.glob("lib/*/site-packages/witan/py.typed")))
-        (example,) = re.findall(r"```python\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)
+        example, *_ = re.findall(r"```python\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)
         self.assertEqual(self.command(python, "-c", example), "b'hello, world'\n")
 
     def test_the_wheel_runs_the_readme_example(self):

@@ -13,7 +13,7 @@ sys.path.append(str(Path(__file__).resolve().parents[3] / "compat"))
 from python_surface.exports import of_package
 from python_surface.facts import breaks, check_or_record, collect
 
-RETURNED = {"AsyncLease", "AsyncSubscription", "Lease", "Subscription"}
+RETURNED = {"AsyncLease", "AsyncScan", "AsyncSubscription", "Lease", "Scan", "Subscription"}
 SAMPLE = """
 from typing import Literal
 __all__ = ["Client", "Failure", "Wait", "slot"]

@@ -34,6 +34,13 @@ class RequestsTest(WithFakes):
         with self.assertRaisesRegex(RpcError, "NOT_FOUND"):
             await self.client(self.dead_url(), node).call("tx_get")
 
+    async def test_a_strict_read_waits_for_the_nodes_budget(self):
+        limited = error(-32040, "RATE_LIMITED", True, retryAfterMs=1500, of="node")
+        node = await self.node(state_getMany=[limited, {"items": [ITEM], "heights": [{"group": 1, "height": 7}]}])
+        with patch("witan.failover.back_off") as back_off:
+            self.assertEqual((await self.client(node).holder("k")).version, 1)
+        back_off.assert_awaited_once_with(0, 1.5)
+
     async def test_a_raw_call_with_effects_is_sent_once(self):
         node = await self.node(fault_set=[HANG_UP, {}])
         with self.assertRaises(TransportError):
@@ -52,7 +59,7 @@ class RequestsTest(WithFakes):
         with self.assertRaises(TransportError):
             await anext(await client.subscribe("consensus_subscribe"))
 
-    @patch("witan.client.MAX_EMPTY_PAGES", 3)
+    @patch("witan.scan.MAX_EMPTY_PAGES", 3)
     async def test_a_scan_without_progress_ends(self):
         for cursors, message in (("a", "did not advance"), ("abc", "empty pages")):
             node = await self.node(state_scan=[{"items": [], "nextCursor": cursor} for cursor in cursors])

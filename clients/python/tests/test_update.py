@@ -56,6 +56,14 @@ class UpdateTest(WithFakes):
         with self.assertRaisesRegex(LookupError, "sold out"):
             await self.update(sold_out)
 
+    async def test_a_rate_limited_strict_read_uses_no_attempt(self):
+        self.fake = await self.node(
+            state_getMany=[read, error(-32040, "RATE_LIMITED", True, retryAfterMs=1, of="node"), read],
+            tx_submit=[status("failed", "CHECK_FAILED"), status("committed")],
+        )
+        await self.client(self.fake).update(["a"], write, attempts=2)
+        self.assertEqual([each.checks for each in self.sent()], [(VersionIs("a", n),) for n in (STALE, CURRENT)])
+
     async def test_nothing_is_signed_again_while_the_outcome_is_unknown(self):
         with self.assertRaises(OutcomeUnknownError) as caught:
             await self.update(write, HANG_UP, error(-32031, "PRUNED"), status("committed"))

@@ -1,7 +1,7 @@
 """A client for the Witan ledger. The names exported here are its public interface."""
 
 from .address import address_of, public_key_of
-from .blocking import Client, Lease, Subscription
+from .blocking import Client, Lease, Scan, Subscription
 from .client import AsyncClient
 from .entry import Entry
 from .errors import (
@@ -12,6 +12,7 @@ from .errors import (
     OutcomeUnknownError,
     ProofError,
     RpcError,
+    ScanExpiredError,
     TransactionFailedError,
     TransportError,
     WitanError,
@@ -45,6 +46,7 @@ from .proofs.merkle import slot_of
 from .proofs.results import VerifiedBlock, VerifiedEntry, VerifiedOutcome, VerifiedSlot
 from .proofs.verifier import Verifier
 from .proofs.wire import EpochRecord
+from .scan import AsyncScan
 from .submission import Wait
 from .subscription import AsyncSubscription, Change
 from .transaction import SignedTransaction, Transaction
@@ -57,6 +59,7 @@ __all__ = [
     "Approve",
     "AsyncClient",
     "AsyncLease",
+    "AsyncScan",
     "AsyncSubscription",
     "AtLeast",
     "AtMost",
@@ -83,6 +86,8 @@ __all__ = [
     "PutExpiring",
     "Renew",
     "RpcError",
+    "Scan",
+    "ScanExpiredError",
     "SecretKey",
     "SignedTransaction",
     "Subscription",

@@ -2,7 +2,7 @@
 
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, update_wrapper
 from ssl import SSLContext
@@ -19,6 +19,7 @@ from .optimistic import DEFAULT_ATTEMPTS
 from .outcome import Outcome
 from .positions import Position
 from .proofs.verifier import Verifier
+from .scan import AsyncScan
 from .submission import Wait
 from .subscription import AsyncSubscription, Change
 
@@ -72,11 +73,11 @@ class Client:
     prove_slot = _blocking(AsyncClient.prove_slot)
     prove_outcome = _blocking(AsyncClient.prove_outcome)
 
-    def scan(self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False) -> Iterator[Entry]:
+    def scan(
+        self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False, consistent: bool = False
+    ) -> "Scan":
         """See `AsyncClient.scan`."""
-        entries = self._inner.scan(prefix, page_size=page_size, reverse=reverse)
-        while entry := self._loop.run(lambda: anext(entries, None)):
-            yield entry
+        return Scan(self, self._inner.scan(prefix, page_size=page_size, reverse=reverse, consistent=consistent))
 
     def update(
         self,
@@ -184,6 +185,31 @@ class Lease:
     def __exit__(self, *_: object) -> None:
         if not self._client._loop.closed:
             self._client._loop.run(self._inner.__aexit__)
+
+
+class Scan:
+    """The blocking form of `AsyncScan`."""
+
+    def __init__(self, client: Client, inner: AsyncScan) -> None:
+        self._client, self._inner = client, inner
+        self._closed = False
+
+    def positions(self) -> list[Position]:
+        """See `AsyncScan.positions`."""
+        return self._client._loop.run(self._inner.positions)
+
+    def close(self) -> None:
+        """See `AsyncScan.aclose`."""
+        self._closed = True
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Entry:
+        if not self._closed and (entry := self._client._loop.run(lambda: anext(self._inner, None))):
+            return entry
+        self.close()
+        raise StopIteration
 
 
 class Subscription(Generic[T]):

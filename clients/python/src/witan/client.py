@@ -1,13 +1,12 @@
 """The asynchronous client, which the blocking one wraps."""
 
 import time
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from ssl import SSLContext
 from typing import Any, Self, TypeVar
 
 from . import optimistic
-from .entry import Entry
+from .entry import Entry, entries_of
 from .errors import MalformedError, ProofError
 from .failover import Cluster
 from .governance import MAX_GRANTS, MAX_PROTECTED_PREFIXES
@@ -17,12 +16,13 @@ from .limits import MAX_OPS
 from .locks import DEFAULT_TTL_S, Locks
 from .ops import Check, Delete, Op, Put, PutExpiring, Renew, to_ttl_ms
 from .outcome import Outcome
-from .parsing import from_decimal, from_hex, items, optional, required, to_bytes, to_hex
+from .parsing import from_decimal, from_hex, items, required, to_bytes, to_hex
 from .positions import Position
 from .proofs.genesis import Genesis, read_genesis
 from .proofs.online import verify_online
 from .proofs.results import VerifiedEntry, VerifiedOutcome, VerifiedSlot
 from .proofs.verifier import Proof, Verifier
+from .scan import AsyncScan, Pages
 from .signer import Signer
 from .submission import NODE_WAIT_MS, Submission, Wait
 from .subscription import AsyncSubscription, Change
@@ -31,17 +31,11 @@ from .transport import Node
 
 DEFAULT_TIMEOUT_S = 15.0
 DEFAULT_RETRY_S = 30.0
-MAX_EMPTY_PAGES = 10_000
 # Repeating these elsewhere would act on another node, or hide that the first attempt took effect.
 _SENT_ONCE = ("admin_", "fault_", "tx_submit", "chain_recover")
 
 T = TypeVar("T")
 S = TypeVar("S")
-
-
-def _entries(result: object, limit: int) -> list[Entry]:
-    entries = [Entry.from_json(item) for item in items(result, "items", limit)]
-    return [replace(entry, out_of_touch=True) for entry in entries] if optional(result, "outOfTouch", bool) else entries
 
 
 class AsyncClient:
@@ -94,7 +88,7 @@ class AsyncClient:
         return await self._read(method, params, lambda result: result)
 
     async def get(self, key: str | bytes, *, strict: bool = False) -> Entry:
-        """Reads a key. A plain read may be stale; a strict one is linearizable and takes as long as a transaction."""
+        """Reads a key. A plain read may be stale; a strict one is linearizable and normally needs no transaction."""
         return (await self.get_many([key], strict=strict))[0]
 
     async def get_many(self, keys: Sequence[str | bytes], *, strict: bool = False) -> list[Entry]:
@@ -104,7 +98,7 @@ class AsyncClient:
         wanted = [to_bytes(key) for key in keys]
 
         def parse(result: object) -> list[Entry]:
-            entries = _entries(result, MAX_OPS)
+            entries = entries_of(result, MAX_OPS)
             if [entry.key for entry in entries] != wanted:
                 raise MalformedError("the response is for other keys")
             return entries
@@ -128,43 +122,17 @@ class AsyncClient:
 
         return await self._read("chain_listWriteRules", {}, parse)
 
-    async def scan(
-        self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False
-    ) -> AsyncIterator[Entry]:
-        """Yields the entries with a prefix, shard by shard. Each shard is one plain snapshot, in key order.
+    def scan(
+        self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False, consistent: bool = False
+    ) -> AsyncScan:
+        """Iterates over the entries with a prefix, shard by shard. Each shard is one plain snapshot, in key order.
 
         `reverse` reverses the order within each shard. Keys with the same hash tag share a shard.
+
+        A `consistent` scan reads one fresh, atomic view of all shards in global key order, from a node that hosts them
+        all. It has `positions` for `watch`, and raises `ScanExpiredError` if the node no longer has the view.
         """
-        async for page in self._pages(prefix, page_size, reverse=reverse):
-            for entry in page:
-                yield entry
-
-    async def _pages(self, prefix: str | bytes, page_size: int, *, reverse: bool = False) -> AsyncIterator[list[Entry]]:
-        # Older nodes reject parameters that they do not know, even if false.
-        params: dict[str, Any] = {
-            "prefix": to_hex(prefix),
-            "limit": page_size,
-            **({"reverse": True} if reverse else {}),
-        }
-
-        def parse(page: object) -> tuple[list[Entry], str | None]:
-            cursor = optional(page, "nextCursor", str)
-            if cursor is not None and cursor == params.get("cursor"):
-                raise MalformedError("the scan's cursor did not advance")
-            entries = _entries(page, page_size)
-            # Otherwise a node could make `delete_prefix` sign the removal of any key.
-            if not all(entry.key.startswith(to_bytes(prefix)) for entry in entries):
-                raise MalformedError("the scan returned a key without the prefix")
-            return entries, cursor
-
-        empty_pages = 0
-        while empty_pages < MAX_EMPTY_PAGES:
-            entries, params["cursor"] = await self._read("state_scan", params, parse)
-            yield entries
-            if params["cursor"] is None:
-                return
-            empty_pages = 0 if entries else empty_pages + 1
-        raise MalformedError(f"the scan returned {MAX_EMPTY_PAGES} empty pages in a row")
+        return AsyncScan(Pages(self._cluster, prefix, page_size, reverse=reverse, consistent=consistent))
 
     async def put(
         self, key: str | bytes, value: str | bytes, *, ttl: float | None = None, wait: Wait = "applied"
@@ -191,7 +159,7 @@ class AsyncClient:
             raise ValueError("the prefix must not be empty")
         checks, deleted = tuple(checks), 0
         # A page comes from one shard, so its deletes need no cross-shard commit.
-        async for page in self._pages(prefix, MAX_OPS):
+        async for page in Pages(self._cluster, prefix, MAX_OPS):
             if ops := [Delete(entry.key) for entry in page if entry.type != "balance"]:
                 await self.transact(ops, checks=checks)
                 deleted += len(ops)

@@ -1,6 +1,6 @@
 """Stored values. A new type of value needs a variant in `VALUE` and a case in `_value_from_json`."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Annotated, Self, TypeVar
 
 from .codec import I128, U64, U128, Blob, Choice, Fields, List, Variant, encode, sha256
@@ -53,6 +53,7 @@ class Entry:
 
     Bytes that were put with a TTL have `expires_at_ms`: the block time from which the key is absent.
     If a read in an outcome is `provisional`, that time and `version` are unconfirmed: do not use them in a check.
+    In a consistent scan, a `provisional` counter or balance has an exact value, but a version that passes no check.
     A plain read is `out_of_touch` if no quorum confirms the node's chain: it may be stale, or lost in a recovery.
     """
 
@@ -102,3 +103,9 @@ class Entry:
         if not isinstance(self.value, type(default)):
             raise TypeError(f"the key holds a value of type {self.type}")
         return self.value
+
+
+def entries_of(result: object, limit: int) -> list[Entry]:
+    """Parses the items of a plain or strict read, or of a scan's page."""
+    entries = [Entry.from_json(item) for item in items(result, "items", limit)]
+    return [replace(entry, out_of_touch=True) for entry in entries] if optional(result, "outOfTouch", bool) else entries

@@ -16,6 +16,7 @@ class Code(IntEnum):
     REQUEST_TOO_LARGE = -32007
     REJECTED = -32020
     NOT_FOUND = -32030
+    PRUNED = -32031
     ABANDONED = -32035
     RATE_LIMITED = -32040
     UNAUTHORIZED = -32041
@@ -39,6 +40,13 @@ class RpcError(WitanError):
         self.reason = str(data.get("reason", ""))
         self.hint = str(data.get("hint", ""))
         self.retryable = data.get("retryable") is True
+
+
+class ScanExpiredError(RpcError):
+    """The node has dropped or pruned a consistent scan's view. Do not mix its entries with those of a new scan."""
+
+    def __init__(self, error: RpcError) -> None:
+        super().__init__(error.code, "the scan's view has expired: discard its entries, and scan again", error.data)
 
 
 def is_abandoned(error: WitanError) -> bool:

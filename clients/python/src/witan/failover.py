@@ -45,14 +45,23 @@ class Cluster:
         self._current = 0
 
     async def run(
-        self, request: Callable[[Node], Awaitable[T]], retry: Retry | None = None, after: Node | None = None
+        self,
+        request: Callable[[Node], Awaitable[T]],
+        retry: Retry | None = None,
+        after: Node | None = None,
+        start: Node | None = None,
     ) -> T:
-        """Returns the first success. Even a permanent error may be one node's alone, so each round tries them all."""
+        """Returns the first success. Even a permanent error may be one node's alone, so each round tries them all.
+
+        With `start` or `after`, rounds begin at or after that node, and other requests stay with their node.
+        """
+        if after:
+            start = self.nodes[(self.nodes.index(after) + 1) % len(self.nodes)]
         retry = retry or Retry(self.retry_for)
         rounds = count()
         while True:
             errors = []
-            first = self._current if after is None else self.nodes.index(after) + 1
+            first = self._current if start is None else self.nodes.index(start)
             for node in [*self.nodes[first:], *self.nodes[:first]]:
                 try:
                     result = await request(node)
@@ -61,7 +70,7 @@ class Cluster:
                         raise
                     errors.append(error)
                     continue
-                if errors and after is None:
+                if errors and start is None:
                     self._current = self.nodes.index(node)
                 return result
             if not retry.allows(errors):

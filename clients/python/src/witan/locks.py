@@ -129,7 +129,7 @@ class Locks:
             raise
 
     async def _until_free(self, name: str | bytes) -> None:
-        """A plain read costs no block. A node that is cut off shows a lease forever, so its expiry counts too."""
+        """A plain read needs no quorum. A node that is cut off shows a lease forever, so its expiry counts too."""
         while True:
             await asyncio.sleep(random.uniform(*_POLL_S))
             try:
