@@ -99,7 +99,11 @@ impl Cluster {
             self.commission(&name).await?;
             self.publish(&name)?;
         }
-        self.settle().await?;
+        self.settle().await.map(drop)
+    }
+
+    /// Raises the protocol version, and sets the limits that need it.
+    pub(crate) async fn upgrade(&self) -> Fallible {
         self.witan("chain upgrade").await?;
         self.set_ample_budget().await?;
         self.witan(&format!("chain signers quota {THROTTLED_ACCOUNT} 2")).await

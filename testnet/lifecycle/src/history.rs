@@ -12,7 +12,10 @@ use witan_checks::{micros, unix_ms};
 
 /// Several times the history of the longest run.
 const MAX_BYTES: u64 = 2 << 30;
-pub(crate) const CLIENTS: [&str; 3] = ["rust", "python", "typescript"];
+pub(crate) const RUST: &str = "rust";
+/// The step that raises the protocol version at the start of a run.
+pub(crate) const UPGRADE: &str = "Upgrade";
+pub(crate) const CLIENTS: [&str; 3] = [RUST, "python", "typescript"];
 
 /// Times are Unix microseconds on the recorder's monotonic clock.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ mod proofs;
 mod reads;
 mod recoveries;
 mod subscriptions;
+mod tallies;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -20,9 +21,10 @@ use std::fmt;
 
 type Judge = fn(&Index<'_>) -> Vec<String>;
 
-const JUDGES: [(&str, Judge); 6] = [
+const JUDGES: [(&str, Judge); 7] = [
     ("outcomes", outcomes::judge),
     ("reads", reads::judge),
+    ("tallies", tallies::judge),
     ("versions", versions::judge),
     ("locks", locks::judge),
     ("subscriptions", subscriptions::judge),
@@ -35,6 +37,7 @@ pub(crate) fn verdicts(events: &[Event]) -> BTreeMap<&'static str, Vec<String>> 
     let mut aborts: Vec<String> = events.iter().filter_map(abort).collect();
     let mut verdicts = BTreeMap::from([("coverage", coverage::gaps(events))]);
     verdicts.insert("recoveries", recoveries::judge(events));
+    verdicts.insert("polls", tallies::fallbacks(events));
     for branch in branches::all(events) {
         let Some(index) = Index::of(&branch) else {
             aborts.push("the history has no final state".into());

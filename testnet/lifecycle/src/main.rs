@@ -5,6 +5,7 @@
 //! input of the `judge`. docs/lifecycle.md describes how to add a feature.
 
 mod application;
+mod bank;
 mod certificates;
 mod cluster;
 mod history;

@@ -1,13 +1,14 @@
 //! What applications are asked and what they reply, as JSON lines on their standard streams.
 
+use crate::bank::Transfer;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use witan_rpc::{Wait, text};
 use witan_types::{Check, Key, Op};
 
-/// The prefix of all keys.
+/// The prefix of all keys but those of the [`bank`](crate::bank).
 pub(crate) const PREFIX: &str = "app/";
-/// The only key that is not a list.
+/// The only key with that prefix that is not a list.
 pub(crate) const LOCK: &str = "app/lock";
 /// The reason for refusing a position in a block that a recovery has discarded.
 const ABANDONED: &str = "ABANDONED";
@@ -46,6 +47,20 @@ pub(crate) enum Request {
     Read {
         keys: Vec<String>,
         strict: bool,
+    },
+    /// Signs and submits a transfer.
+    Transfer {
+        transfer: Transfer,
+    },
+    /// Reads all counters of a round strictly.
+    ReadCounters {
+        round: u64,
+    },
+    /// Scans the counters of a round consistently, in pages of `limit` keys.
+    ScanCounters {
+        round: u64,
+        limit: u32,
+        reverse: bool,
     },
     /// Replaces the trust anchor, which is genesis at first.
     Trust {
@@ -97,6 +112,11 @@ pub(crate) enum Reply {
     },
     Entries {
         entries: Vec<Entry>,
+    },
+    Counters {
+        counters: Vec<Counter>,
+        /// The number of shards in the view, or 0 if a read fell back to a transaction.
+        shards: usize,
     },
     Done,
     /// The verifier rejected a proof.
@@ -188,6 +208,13 @@ pub(crate) struct Entry {
     pub(crate) items: Vec<u64>,
     /// `None` if it was flagged as provisional.
     pub(crate) version: Option<Version>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Counter {
+    pub(crate) key: String,
+    /// `None` if the key is absent.
+    pub(crate) value: Option<i64>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

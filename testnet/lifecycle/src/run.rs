@@ -2,7 +2,7 @@
 
 use crate::application::Application;
 use crate::cluster::Cluster;
-use crate::history::{CLIENTS, Event, Recorder};
+use crate::history::{CLIENTS, Event, Recorder, UPGRADE};
 use crate::nemesis::Nemesis;
 use crate::operator::{Action, Operator};
 use crate::workload::Workloads;
@@ -101,7 +101,9 @@ impl Run<'_> {
 
     async fn play(&self, options: &Options) -> Fallible {
         self.cluster.launch().await?;
-        let workloads = Workloads::new(self)?;
+        let (workloads, began_us) = (Workloads::new(self)?, self.history.now_us());
+        Box::pin(workloads.tally_during(self.cluster.upgrade())).await?;
+        self.history.step(UPGRADE.into(), "chain upgrade".into(), began_us)?;
         let operate = async {
             // What was answered until a failure is still worth judging.
             let result = self.age(options, &workloads).await;

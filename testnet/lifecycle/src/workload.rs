@@ -1,16 +1,17 @@
-//! What the applications do. Every workload runs once per client library, with one request in flight.
+//! What the applications do. Every workload but the tallies runs once per client library, with one request in flight.
 //!
-//! All data are append-only lists of unique items, so the final state shows which transactions took effect, and every
+//! Their data are append-only lists of unique items, so the final state shows which transactions took effect, and every
 //! value that a key has had.
 
 mod locks;
 mod mirrors;
 mod proofs;
+mod tallies;
 mod transactions;
 
 use crate::application::Application;
 use crate::cluster::{DEADLINE, MAX_TX_LIFETIME, Node, POLL};
-use crate::history::Event;
+use crate::history::{Event, RUST};
 use crate::protocol::{Entry, PREFIX, Plan, Reply, Request};
 use crate::run::{Run, pick};
 use crate::{Fallible, judge};
@@ -35,6 +36,7 @@ pub(crate) struct Workloads<'a> {
     run: &'a Run<'a>,
     outbox: Outbox,
     next_item: Cell<u64>,
+    next_transfer: Cell<u64>,
     is_stopping: Cell<bool>,
     /// Each step holds one of these for reading, so that a writer pauses its workloads between steps.
     request_gate: RwLock<()>,
@@ -58,6 +60,7 @@ impl<'a> Workloads<'a> {
             run,
             outbox,
             next_item: 0.into(),
+            next_transfer: 0.into(),
             is_stopping: false.into(),
             request_gate,
             proof_gate,
@@ -74,9 +77,29 @@ impl<'a> Workloads<'a> {
         })
     }
 
+    fn rust_worker(&self, name: &'static str) -> Fallible<Worker<'_>> {
+        Ok(self.workers(name).find(|it| it.application.name == RUST).ok_or("there is no Rust application")?)
+    }
+
+    /// Transfers, reads and scans during a change that the other workloads must wait for.
+    pub(crate) async fn tally_during(&self, change: impl Future<Output = Fallible>) -> Fallible {
+        let (mut worker, is_done) = (self.rust_worker("early transfer")?, Cell::new(false));
+        let change = async { change.await.map(|()| is_done.set(true)) };
+        let tally = async {
+            while !is_done.get() {
+                tallies::transfer_once(&mut worker).await?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(tally, change).map(drop)
+    }
+
     /// Runs all workloads but the mirrors, until each has finished its step after `stop`.
     pub(crate) async fn run(&self) -> Fallible {
+        let (sender, watcher) = (self.rust_worker("transfer")?, self.rust_worker("watch")?);
         tokio::try_join!(
+            tallies::transfer(sender),
+            tallies::watch(watcher),
             try_join_all(self.workers("write").map(transactions::write)),
             try_join_all(self.workers("resubmit").map(transactions::resubmit)),
             try_join_all(self.workers("read").map(transactions::read)),

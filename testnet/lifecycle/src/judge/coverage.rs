@@ -1,8 +1,8 @@
 //! A history in which too little happened proves nothing.
 
-use crate::history::{CLIENTS, Call, Event};
-use crate::nemesis::KINDS;
-use crate::operator::ACTIONS;
+use crate::history::{CLIENTS, Call, Event, UPGRADE};
+use crate::nemesis::{KINDS, Kind};
+use crate::operator::{ACTIONS, Action};
 use crate::protocol::{Defect, LOCK, PREFIX, Reply, Request, Status};
 use std::collections::BTreeMap;
 
@@ -29,8 +29,22 @@ const REQUIRED: [(&str, usize); 20] = [
     ("altered proofs", 1),
     ("retired proofs", 1),
 ];
+const POLLED_READS: &str = "polled reads across shards";
+const SCANS: &str = "consistent scans across shards";
+/// What the tallies must have been told, and how often.
+const REQUIRED_TALLIES: [(&str, usize); 4] =
+    [("transfers", 100), (POLLED_READS, 100), ("reads by transaction", 3), (SCANS, 100)];
 /// What must happen a few times more after a rollback.
-const AFTER_ROLLBACK: [&str; 5] = ["commits", "plain reads", "leases", "batches of changes", "state proofs"];
+const AFTER_ROLLBACK: [&str; 8] = [
+    "commits",
+    "plain reads",
+    "leases",
+    "batches of changes",
+    "state proofs",
+    "transfers",
+    POLLED_READS,
+    SCANS,
+];
 
 fn classify(call: &Call) -> Option<&'static str> {
     Some(match (&call.request, &call.reply) {
@@ -55,6 +69,11 @@ fn classify(call: &Call) -> Option<&'static str> {
         }
         (Request::Read { strict: true, .. }, Reply::Entries { .. }) => "strict reads",
         (Request::Read { .. }, Reply::Entries { .. }) => "plain reads",
+        (Request::Transfer { .. }, Reply::Outcome { status: Status::Committed, .. }) => "transfers",
+        (Request::ReadCounters { .. }, Reply::Counters { shards: 0, .. }) => "reads by transaction",
+        (Request::ReadCounters { .. }, Reply::Counters { shards: 2.., .. }) => POLLED_READS,
+        (Request::ScanCounters { .. }, Reply::Counters { shards: 2.., .. }) => SCANS,
+        (Request::ReadCounters { .. } | Request::ScanCounters { .. }, Reply::Error(_)) => "failed tallies",
         (_, Reply::Lease { .. }) => "leases",
         (_, reply) if reply.is_abandoned() => "abandoned positions",
         (
@@ -112,5 +131,44 @@ pub(crate) fn gaps(events: &[Event]) -> Vec<String> {
             }
         }
     }
+    gaps.extend(tally_gaps(events));
     gaps
+}
+
+fn tally_gaps(events: &[Event]) -> Vec<String> {
+    let (mut gaps, all) = (Vec::new(), counts(events));
+    for (kind, least) in REQUIRED_TALLIES {
+        let count = all.get(kind).copied().unwrap_or(0);
+        if count < least {
+            gaps.push(format!("there were {count} of {least} {kind}"));
+        }
+    }
+    let phases = [
+        ("the upgrade", vec![UPGRADE.into()]),
+        ("a slot move", names(&[Action::MoveSlots, Action::DrainShard])),
+        ("an epoch change", names(&[Action::SwapEngine, Action::SetMembers, Action::ReplaceValidator])),
+        ("a node's outage", names(&[Kind::Kill, Kind::Pause, Kind::Isolate])),
+    ];
+    for (phase, steps) in phases {
+        let during = counts(ended_during(events, &steps));
+        for kind in [POLLED_READS, SCANS].into_iter().filter(|kind| !during.contains_key(kind)) {
+            gaps.push(format!("there were no {kind} during {phase}"));
+        }
+    }
+    gaps
+}
+
+fn names(steps: &[impl std::fmt::Debug]) -> Vec<String> {
+    steps.iter().map(|step| format!("{step:?}")).collect()
+}
+
+/// The calls that ended during a step of these kinds.
+fn ended_during<'a>(events: &'a [Event], kinds: &[String]) -> Vec<&'a Event> {
+    let time = |event: &Event| match event {
+        Event::Step { kind, began_us, ended_us, .. } if kinds.contains(kind) => Some(*began_us..=*ended_us),
+        _ => None,
+    };
+    let times: Vec<_> = events.iter().filter_map(time).collect();
+    let is_within = |call: &Call| times.iter().any(|time| time.contains(&call.ended_us));
+    events.iter().filter(|event| matches!(event, Event::Call(call) if is_within(call))).collect()
 }

@@ -1,5 +1,7 @@
 //! Each rule accepts a true history, and rejects the same history with one false answer.
 
+mod tallies;
+
 use super::*;
 use serde_json::{Value, json};
 
