@@ -13,18 +13,32 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+READS = ["read_p50_ms", "blocks", "fallbacks"]
+CONTENDED = ["ops_per_s", "blocks_per_op", "fallbacks"]
 # For each row, its flags and the fields of the report that it compares.
 ROWS: dict[str, tuple[str, list[str]]] = {
     "default": ("", ["tx_per_s", "share_of_limit"]),
     "new-signers": ("--workload new-signers", ["tx_per_s"]),
     "large-values": ("--workload large-values", ["tx_per_s"]),
-    "hot-keys-1": ("--workload hot-keys --shards 1", ["ops_per_s"]),
-    "hot-keys-3": ("--workload hot-keys --shards 3", ["ops_per_s"]),
+    "hot-keys-1": ("--workload hot-keys --shards 1", CONTENDED),
+    "hot-keys-3": ("--workload hot-keys --shards 3", CONTENDED),
+    "read-raft": ("--workload strict-read", READS),
+    "read-hotstuff": ("--workload strict-read --engine hotstuff --nodes 4", READS),
+    "wide-read": ("--workload wide-read", READS),
+    "read-mostly-1": ("--workload read-mostly --shards 1", [*CONTENDED, "read_p50_ms"]),
+    "read-mostly-3": ("--workload read-mostly --shards 3", [*CONTENDED, "read_p50_ms"]),
+    "rewrites-1": ("--workload rewrites --shards 1", CONTENDED),
+    "rewrites-3": ("--workload rewrites --shards 3", CONTENDED),
+    "across-0": ("--shards 2 --across 0 --samples 0", ["tx_per_s"]),
+    "across-100": ("--shards 2 --across 100 --samples 0", ["tx_per_s"]),
     "trickle": ("--workload trickle", ["p50_ms"]),
     "one-client": ("--workload one-client", ["p50_ms"]),
     "many-clients": ("--workload many-clients", ["tx_per_s"]),
     "wan-4": ("--link delay=50ms --target 3s", ["tx_per_s"]),
     "wan-7": ("--link delay=50ms --target 3s --nodes 7", ["tx_per_s"]),
+    "wan-read": ("--link delay=50ms --workload wide-read", READS),
+    "wan-hot-keys": ("--link delay=50ms --workload hot-keys --shards 3", CONTENDED),
+    "wan-across": ("--link delay=50ms --shards 2 --across 100 --samples 0", ["tx_per_s"]),
     "disk": ("--workload large-values --clients 16 --batch 1 --keep", ["ledger_per_byte"]),
 }
 
@@ -44,7 +58,13 @@ def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
         if row == "disk":
             stored = sum(file.stat().st_size for file in Path(folder).glob("*/n0/data/ledger/**/*"))
             report["ledger_per_byte"] = stored / (report["transactions"] * report["tx_bytes"])
-    for problem in ("failed", "lost", "aborted", "load_ran_out"):
+    if report.get("ops_per_s") == 0:
+        sys.exit(f"{row} on {node}: no operation ended within {seconds} s")
+    if "blocks_per_op" in fields:
+        report["blocks_per_op"] = report["blocks"] / (report["ops_per_s"] * seconds)
+    if "read_p50_ms" in fields:
+        report["read_p50_ms"] = report["read_latency"]["p50_ms"]
+    for problem in ("failed", "lost", "aborted", "other", "load_ran_out", "fallback_reasons"):
         if report.get(problem):
             print(f"{row} on {node}: {problem} = {report[problem]}", file=sys.stderr)
     return {field: report[field] for field in fields}
@@ -60,8 +80,8 @@ def compare(args: argparse.Namespace, row: str) -> Iterator[str]:
         sides.reverse()
     for field in ROWS[row][1]:
         before, after = (statistics.median(run[field] for run in runs) for runs in (old, new))
-        ratios = [ours[field] / theirs[field] for theirs, ours in zip(old, new, strict=True)]
-        spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+        ratios = [ours[field] / theirs[field] for theirs, ours in zip(old, new, strict=True) if theirs[field]]
+        spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})" if ratios else "-"
         yield f"{row:<13} {field:<16} {before:>10,.2f} {after:>10,.2f}  {spread}"
 
 

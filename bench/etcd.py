@@ -6,6 +6,8 @@
 Needs `etcd` and `etcdctl` (Debian: etcd-server, etcd-client) and installs nothing; where they are absent it says so and exits 0. Each
 round measures etcd, then Witan, then Witan with batches, each on a fresh cluster with the machine to itself, so that figures of one
 round compare. What is printed are medians over the rounds; the ratio is the median of the rounds' ratios.
+
+With --reads, the clients read one key: linearizably from etcd, and strictly from three Raft and from four HotStuff validators.
 """
 
 import argparse
@@ -19,8 +21,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from functools import partial
 
 MEMBERS = 3
+# Each tolerates one fault, as etcd does.
+READ_NETWORKS = {"raft": MEMBERS, "hotstuff": 4}
+READ_VALUE_BYTES = 256
 READY_WITHIN_S = 30
 
 
@@ -34,11 +40,14 @@ def main():
         if not os.access(program, os.X_OK):
             sys.exit(f"{program}: no such program; build it with `{how}`, or name it with an option")
     os.makedirs(args.dir, exist_ok=True)
-    contenders = {
-        "etcd": lambda: measure_etcd(args),
-        "witan": lambda: measure_witan(args, 1),
-        f"witan, batches of {args.batch}": lambda: measure_witan(args, args.batch),
-    }
+    contenders = {"etcd": partial(measure_etcd, args)}
+    for name, node in {"witan": args.witan, **({"baseline": args.baseline} if args.baseline else {})}.items():
+        if args.reads:
+            for engine, nodes in READ_NETWORKS.items():
+                contenders[f"{name}, {engine}"] = partial(measure_reads, args, node, engine, nodes)
+        else:
+            contenders[name] = partial(measure_witan, args, node, 1)
+            contenders[f"{name}, batches of {args.batch}"] = partial(measure_witan, args, node, args.batch)
     rounds = {name: [] for name in contenders}
     for number in range(1, args.rounds + 1):
         for name, measure in contenders.items():
@@ -57,6 +66,8 @@ def arguments():
     parser.add_argument("--clients", type=int, default=256, help="with one request outstanding each (256)")
     parser.add_argument("--value-size", type=int, default=256, help="bytes of each value (256)")
     parser.add_argument("--batch", type=int, default=64, help="transactions in a request of the third contender (64)")
+    parser.add_argument("--reads", action="store_true", help="measure linearizable reads of one key instead of puts")
+    parser.add_argument("--baseline", help="another witan binary, whose nodes are measured in the same rounds")
     parser.add_argument("--leader", action="store_true", help="load etcd's leader alone instead of all its members in turn")
     parser.add_argument("--dir", default=".witan", help="where both keep their data: on the disk to be measured (.witan)")
     parser.add_argument("--witan", default=os.path.join(built, "witan"), help="the witan binary")
@@ -65,18 +76,31 @@ def arguments():
     args = parser.parse_args()
     if min(args.rounds, args.seconds, args.clients, args.value_size, args.batch) < 1:
         parser.error("counts, sizes and times are at least 1")
+    if args.reads and args.value_size != READ_VALUE_BYTES:
+        parser.error(f"--reads has values of {READ_VALUE_BYTES} bytes")
     return args
 
 
-def measure_witan(args, batch):
+def bench(args, node, flags):
     """One run of `witan bench`, which starts and ends a network of its own."""
-    command = [args.witan, "--dir", args.dir, "--json", "bench", "-n", str(MEMBERS), "-e", "raft"]
-    command += ["--clients", str(args.clients), "--batch", str(batch), "--value-size", str(args.value_size)]
-    command += ["--warm-up", "3s", "--for", f"{args.seconds}s"]
+    command = [args.witan, "--dir", args.dir, "--json", "bench", "--node-binary", node, *flags]
+    command += ["--clients", str(args.clients), "--warm-up", "3s", "--for", f"{args.seconds}s"]
     ran = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     if ran.returncode != 0:
         sys.exit(f"witan bench failed: {ran.stderr[-2000:]}")
-    report = json.loads(ran.stdout)
+    return json.loads(ran.stdout)
+
+
+def measure_reads(args, node, engine, nodes):
+    [report] = bench(args, node, ["--workload", "strict-read", "-n", str(nodes), "-e", engine])
+    if not report["reads"]:
+        sys.exit(f"no strict read of {node} was answered")
+    counts = {key: report[key] for key in ("blocks", "fallbacks")}
+    return {"per_s": report["ops_per_s"], "requests_per_s": report["ops_per_s"], **report["read_latency"], **counts}
+
+
+def measure_witan(args, node, batch):
+    report = bench(args, node, ["-n", str(MEMBERS), "-e", "raft", "--batch", str(batch), "--value-size", str(args.value_size)])
     if report["failed"] or report["lost"] or report["load_ran_out"]:
         print(f"witan: {report['failed']} failed, {report['lost']} lost, ran out: {report['load_ran_out']}", file=sys.stderr)
     return {"per_s": report["tx_per_s"], "requests_per_s": report["requests_per_s"], "p50_ms": report["p50_ms"], "p99_ms": report["p99_ms"]}
@@ -90,11 +114,12 @@ def measure_etcd(args):
             leader = wait_ready(endpoints)
             loaded = [leader] if args.leader else endpoints
             command = [args.load, "--clients", str(args.clients), "--for", str(args.seconds)]
-            command += ["--value-size", str(args.value_size), *loaded]
+            command += ["--value-size", str(args.value_size), *(["--reads"] if args.reads else []), *loaded]
             report = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True).stdout)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
-    return {"per_s": report["puts_per_s"], "requests_per_s": report["puts_per_s"], "p50_ms": report["p50_ms"], "p99_ms": report["p99_ms"]}
+    per_s = report["reads_per_s" if args.reads else "puts_per_s"]
+    return {"per_s": per_s, "requests_per_s": per_s, "p50_ms": report["p50_ms"], "p99_ms": report["p99_ms"]}
 
 
 @contextlib.contextmanager
@@ -155,11 +180,13 @@ def summary(args, rounds):
     for name, figures in rounds.items():
         medians = {key: statistics.median(one[key] for one in figures) for key in figures[0]}
         ratio = statistics.median(one["per_s"] / beside["per_s"] for one, beside in zip(figures, etcd))
+        p50_ratio = statistics.median(one["p50_ms"] / beside["p50_ms"] for one, beside in zip(figures, etcd))
         p99_ratio = statistics.median(one["p99_ms"] / beside["p99_ms"] for one, beside in zip(figures, etcd))
-        rows[name] = {**medians, "ratio": ratio, "p99_ratio": p99_ratio, "rounds": figures}
+        rows[name] = {**medians, "ratio": ratio, "p50_ratio": p50_ratio, "p99_ratio": p99_ratio, "rounds": figures}
     version = subprocess.run(["etcd", "--version"], stdout=subprocess.PIPE, text=True).stdout.splitlines()[0]
     return {
         "etcd_version": version.split(":")[-1].strip(),
+        "operation": "reads" if args.reads else "puts",
         "members": MEMBERS,
         "clients": args.clients,
         "value_bytes": args.value_size,
@@ -170,16 +197,19 @@ def summary(args, rounds):
 
 
 def show(figures):
-    return f"{figures['per_s']:.0f}/s, p50 {figures['p50_ms']:.1f} ms, p99 {figures['p99_ms']:.1f} ms"
+    return f"{figures['per_s']:.0f}/s, p50 {figures['p50_ms']:.2f} ms, p99 {figures['p99_ms']:.2f} ms"
 
 
 def table(report):
-    lines = [f"{'CONTENDER':<24} {'PUTS/S':>9} {'REQUESTS/S':>11} {'P50 MS':>8} {'P99 MS':>8} {'RATIO':>7} {'P99 RATIO':>10}"]
+    rate = f"{report['operation'].upper()}/S"
+    lines = [f"{'CONTENDER':<24} {rate:>9} {'REQUESTS/S':>11} {'P50 MS':>8} {'P99 MS':>8} {'RATIO':>7} {'P50 RATIO':>10} {'P99 RATIO':>10}"]
     for name, row in report["contenders"].items():
         lines.append(
-            f"{name:<24} {row['per_s']:>9.0f} {row['requests_per_s']:>11.0f} {row['p50_ms']:>8.1f} {row['p99_ms']:>8.1f} "
-            f"{row['ratio']:>7.2f} {row['p99_ratio']:>10.2f}"
+            f"{name:<24} {row['per_s']:>9.0f} {row['requests_per_s']:>11.0f} {row['p50_ms']:>8.2f} {row['p99_ms']:>8.2f} "
+            f"{row['ratio']:>7.2f} {row['p50_ratio']:>10.2f} {row['p99_ratio']:>10.2f}"
         )
+        if "blocks" in row:
+            lines[-1] += f"  {row['blocks']:.0f} blocks, {row['fallbacks']:.0f} reads by transaction"
     lines.append(
         f"etcd {report['etcd_version']}; {report['members']} members, {report['clients']} clients, {report['value_bytes']}-byte values, "
         f"medians of {len(report['contenders']['etcd']['rounds'])} rounds of {report['seconds']} s; ratios to etcd of the same round"

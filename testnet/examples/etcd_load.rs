@@ -1,6 +1,8 @@
 //! Load generator for etcd, comparable with `witan bench --clients`. Each client keeps one put outstanding over gRPC,
-//! as etcd's own clients do. The two messages are encoded manually and sent directly over HTTP/2, which should use less
+//! as etcd's own clients do. The messages are encoded manually and sent directly over HTTP/2, which should use less
 //! CPU than etcd's clients and leave more for etcd on a shared machine.
+//!
+//! With `--reads`, the clients instead read one key linearizably, like `witan bench --workload strict-read`.
 //!
 //! `cargo run --release -p witan-testnet --example etcd_load -- --clients 256 --for 15 127.0.0.1:2379 ...` prints one
 //! JSON document.
@@ -20,6 +22,8 @@ type Failure = Box<dyn Error + Send + Sync>;
 const CLIENTS_OF_CONNECTION: usize = 10;
 /// The number of keys that are written repeatedly, matching `witan bench`.
 const KEYS: u64 = 100_000;
+/// The key of `--reads`.
+const READ_KEY: &[u8] = b"spread/000000";
 /// The warm-up before the measurement.
 const WARM_UP: Duration = Duration::from_secs(3);
 /// The highest latency that the histogram resolves, in microseconds.
@@ -29,14 +33,20 @@ struct Plan {
     clients: usize,
     window: Duration,
     value_bytes: usize,
+    reads: bool,
     members: Vec<String>,
 }
 
 impl Plan {
-    /// Parses `--clients COUNT --for SECONDS --value-size BYTES ADDRESS...`.
+    /// Parses `--clients COUNT --for SECONDS --value-size BYTES [--reads] ADDRESS...`.
     fn read() -> Result<Plan, Failure> {
-        let mut plan =
-            Plan { clients: 256, window: Duration::from_secs(15), value_bytes: 256, members: Vec::new() };
+        let mut plan = Plan {
+            clients: 256,
+            window: Duration::from_secs(15),
+            value_bytes: 256,
+            reads: false,
+            members: Vec::new(),
+        };
         let mut words = std::env::args().skip(1);
         while let Some(word) = words.next() {
             let mut number =
@@ -45,6 +55,7 @@ impl Plan {
                 "--clients" => plan.clients = usize::try_from(number()?)?.max(1),
                 "--for" => plan.window = Duration::from_secs(number()?.max(1)),
                 "--value-size" => plan.value_bytes = usize::try_from(number()?)?,
+                "--reads" => plan.reads = true,
                 address => plan.members.push(address.to_owned()),
             }
         }
@@ -64,13 +75,25 @@ async fn main() -> Result<(), Failure> {
     {
         connections.push((member.clone(), connect(member).await?));
     }
+    let (value, reads) = (vec![7; plan.value_bytes], plan.reads);
+    if let Some((member, connection)) = connections.first().filter(|_| reads) {
+        call(connection, &uri(member, "Put"), request(&[READ_KEY, &value])?).await?;
+    }
     let begin = Instant::now() + WARM_UP;
     let end = begin + plan.window;
     let clients: Vec<_> = (0..plan.clients)
         .zip(connections.iter().cycle())
         .map(|(number, (member, connection))| {
-            let (uri, value) = (format!("http://{member}/etcdserverpb.KV/Put"), vec![7; plan.value_bytes]);
-            tokio::spawn(put_until(connection.clone(), uri, (number as u64, value), (begin, end)))
+            let (uri, value) = (uri(member, if reads { "Range" } else { "Put" }), value.clone());
+            let body = move |turn: u64| {
+                if reads {
+                    return request(&[READ_KEY]);
+                }
+                // An odd stride makes clients visit all keys.
+                request(&[format!("load/{:05}", (number as u64 + turn * 257) % KEYS).as_bytes(), &value])
+            };
+            let least_bytes = if reads { plan.value_bytes } else { 0 };
+            tokio::spawn(call_until(connection.clone(), uri, (body, least_bytes), (begin, end)))
         })
         .collect();
     let mut times = Histogram::<u64>::new_with_max(SLOWEST_US, 3)?;
@@ -79,18 +102,23 @@ async fn main() -> Result<(), Failure> {
     }
     let ms = |quantile| Duration::from_micros(times.value_at_quantile(quantile)).as_secs_f64() * 1e3;
     #[expect(clippy::cast_precision_loss, reason = "the rate is only displayed")]
-    let puts_per_s = times.len() as f64 / plan.window.as_secs_f64();
+    let per_s = times.len() as f64 / plan.window.as_secs_f64();
+    let (count, rate) = if reads { ("reads", "reads_per_s") } else { ("puts", "puts_per_s") };
     let report = serde_json::json!({
         "clients": plan.clients,
         "value_bytes": plan.value_bytes,
-        "puts": times.len(),
-        "puts_per_s": puts_per_s,
+        count: times.len(),
+        rate: per_s,
         "p50_ms": ms(0.5),
         "p99_ms": ms(0.99),
         "max_ms": Duration::from_micros(times.max()).as_secs_f64() * 1e3,
     });
     println!("{report}");
     Ok(())
+}
+
+fn uri(member: &str, method: &str) -> String {
+    format!("http://{member}/etcdserverpb.KV/{method}")
 }
 
 async fn connect(member: &str) -> Result<SendRequest<Bytes>, Failure> {
@@ -105,21 +133,23 @@ async fn connect(member: &str) -> Result<SendRequest<Bytes>, Failure> {
     Ok(requests)
 }
 
-/// Sends puts sequentially until `end`. Returns the latencies, in microseconds, of those completed from `begin` on.
-async fn put_until(
+/// Sends requests sequentially until `end`. Returns the latencies, in microseconds, of those completed from `begin` on.
+async fn call_until(
     connection: SendRequest<Bytes>,
     uri: String,
-    (first, value): (u64, Vec<u8>),
+    (body, least_bytes): (impl Fn(u64) -> Result<Bytes, Failure>, usize),
     (begin, end): (Instant, Instant),
 ) -> Result<Histogram<u64>, Failure> {
     let mut times = Histogram::new_with_max(SLOWEST_US, 3)?;
-    // An odd stride makes clients visit all keys.
-    for number in (0_u64..).map(|turn| first + turn * 257) {
+    for turn in 0_u64.. {
         let sent = Instant::now();
         if sent >= end {
             break;
         }
-        put(&connection, &uri, put_request(format!("load/{:05}", number % KEYS).as_bytes(), &value)?).await?;
+        let body = body(turn)?;
+        if call(&connection, &uri, body).await? < least_bytes {
+            return Err("a response is too short to hold the value".into());
+        }
         let now = Instant::now();
         if now >= begin && now < end {
             times.saturating_record(u64::try_from((now - sent).as_micros()).unwrap_or(SLOWEST_US));
@@ -128,10 +158,11 @@ async fn put_until(
     Ok(times)
 }
 
-/// Encodes `PutRequest { key = 1, value = 2 }` after gRPC's five-byte prefix (compression flag and length).
-fn put_request(key: &[u8], value: &[u8]) -> Result<Bytes, Failure> {
+/// Encodes `PutRequest { key = 1, value = 2 }` or `RangeRequest { key = 1 }`, which is linearizable by default, after
+/// gRPC's five-byte prefix (compression flag and length).
+fn request(fields: &[&[u8]]) -> Result<Bytes, Failure> {
     let mut message = BytesMut::new();
-    for (field, bytes) in [(1_u8, key), (2, value)] {
+    for (field, bytes) in (1_u8..).zip(fields) {
         message.put_u8(field << 3 | 2);
         put_length(&mut message, bytes.len());
         message.put_slice(bytes);
@@ -152,22 +183,23 @@ fn put_length(message: &mut BytesMut, mut length: usize) {
     message.put_u8(u8::try_from(length).unwrap_or(0));
 }
 
-/// Sends a put and reads the whole response, whose end carries the status.
-async fn put(connection: &SendRequest<Bytes>, uri: &str, body: Bytes) -> Result<(), Failure> {
+/// Sends a request and reads the whole response, whose end carries the status. Returns the response's size.
+async fn call(connection: &SendRequest<Bytes>, uri: &str, body: Bytes) -> Result<usize, Failure> {
     let request =
         Request::post(uri).header("content-type", "application/grpc").header("te", "trailers").body(())?;
     let (response, mut stream) = connection.clone().ready().await?.send_request(request, false)?;
     stream.send_data(body, true)?;
     let response = response.await?;
     let of_headers = response.headers().get("grpc-status").cloned();
-    let mut body = response.into_body();
+    let (mut body, mut size) = (response.into_body(), 0);
     while let Some(data) = body.data().await {
         let read = data?.len();
+        size += read;
         body.flow_control().release_capacity(read)?;
     }
     let of_trailers = body.trailers().await?.and_then(|trailers| trailers.get("grpc-status").cloned());
     match of_headers.or(of_trailers) {
-        Some(status) if status.as_bytes() == b"0" => Ok(()),
+        Some(status) if status.as_bytes() == b"0" => Ok(size),
         status => Err(format!("etcd answered with status {status:?}").into()),
     }
 }

@@ -1,7 +1,9 @@
 //! `witan bench`: a local network under load, and how near it comes to what the machine could do.
 
 mod calls;
+mod fallbacks;
 mod flood;
+mod protocol;
 mod rate;
 mod workload;
 
@@ -32,6 +34,7 @@ Example:
   witan bench --rate 50% --dead 1
   witan bench -n 3 -e raft --clients 256 --value-size 256
   witan bench --workload hot-keys
+  witan bench --workload strict-read -n 4 -e hotstuff
   witan bench -s 1,8
   witan bench -s 1,2,4,8 --across 0,10,50,100
   witan bench -n 1 --calls
@@ -57,7 +60,11 @@ Workloads:
   hot-keys      16 clients on 6 accounts: 70% transfers with two counters, 30% strict reads; 1 and 3 shards
   trickle       One put per second
   one-client    One client puts 256-byte values into three Raft validators
-  many-clients  Like one-client, with 256 clients";
+  many-clients  Like one-client, with 256 clients
+  strict-read   One client reads one key strictly from three Raft validators
+  wide-read     One client reads 8 keys on 3 shards strictly
+  read-mostly   16 clients on 1,000 skewed keys: 95% strict reads, 5% puts; 1 and 3 shards
+  rewrites      16 clients on 1 to 3 of 8 keys: 75% read and overwrite them, 25% strict reads; 1 and 3 shards";
 
 /// How long the network may take to its first block.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -93,11 +100,11 @@ impl fmt::Display for Loaded {
 pub(crate) struct Args {
     /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4)]
-    #[arg(default_value_ifs = [("workload", "one-client", "3"), ("workload", "many-clients", "3")])]
+    #[arg(default_value_ifs = [("workload", "one-client", "3"), ("workload", "many-clients", "3"), ("workload", "strict-read", "3")])]
     nodes: usize,
     /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup; give several to compare them
     #[arg(short = 'e', long = "engine", default_value = "hotstuff", value_name = "ENGINE")]
-    #[arg(default_value_ifs = [("workload", "one-client", "raft"), ("workload", "many-clients", "raft")])]
+    #[arg(default_value_ifs = [("workload", "one-client", "raft"), ("workload", "many-clients", "raft"), ("workload", "strict-read", "raft")])]
     engines: Vec<Engines>,
     /// Give each engine the fewest validators that tolerate this many faults, instead of -n
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nodes", "across", "calls", "flood"])]
@@ -107,7 +114,8 @@ pub(crate) struct Args {
     dead: usize,
     /// Number of shards; give several, such as 1,8, to compare them
     #[arg(short = 's', long, value_delimiter = ',', default_values_t = [1], value_name = "COUNT", conflicts_with_all = ["calls", "flood"])]
-    #[arg(default_value_ifs = [("workload", "hot-keys", "1,3")])]
+    #[arg(default_value_ifs = [("workload", "hot-keys", "1,3"), ("workload", "wide-read", "3")])]
+    #[arg(default_value_ifs = [("workload", "read-mostly", "1,3"), ("workload", "rewrites", "1,3")])]
     shards: Vec<u32>,
     /// Measure cross-shard cost, with these percentages of transactions spanning two shards
     #[arg(long, value_delimiter = ',', value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
@@ -153,6 +161,7 @@ pub(crate) struct Args {
     /// Closed loop: number of clients, each with one request in flight
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=MAX_CLIENTS))]
     #[arg(default_value_ifs = [("workload", "one-client", "1"), ("workload", "many-clients", "256")])]
+    #[arg(default_value_ifs = [("workload", "strict-read", "1"), ("workload", "wide-read", "1")])]
     clients: Option<u16>,
     /// Transactions per request, at most 100
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=100))]
@@ -176,6 +185,9 @@ pub(crate) struct Args {
     /// Run the validators from this witan binary, to compare builds under one load generator
     #[arg(long, value_name = "FILE", value_parser = |path: &str| std::fs::canonicalize(path))]
     node_binary: Option<PathBuf>,
+    /// Keep the protocol version of genesis [default: upgrade to the newest that the validators support]
+    #[arg(long)]
+    no_upgrade: bool,
 }
 
 /// One or more engines of one `-e`.
@@ -253,6 +265,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if args.workload == Some(Workload::HotKeys) {
         return workload::hot_keys(&args, context).await;
     }
+    if let Some(mix) = args.mix() {
+        return workload::mix(&args, mix, context).await;
+    }
     args.engines().into_iter().try_for_each(|engine| check_dead(&args.sized_for(engine), engine))?;
     let mut runs = Vec::new();
     for loaded in args.loaded() {
@@ -284,7 +299,7 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
                 let spec = Spec { shards: *shards, ..spec(args, engine, &format!("-{shards}")) };
                 let measured = async |network: &mut Network| {
                     let plan = AcrossPlan {
-                        nodes: start(network, args.nodes, args.link).await?,
+                        nodes: start(network, args.nodes, args, context).await?,
                         share: *share,
                         transactions: args.transactions,
                         clients: args.clients.map_or(args.nodes, usize::from),
@@ -392,7 +407,7 @@ async fn on_its_own_network(
     context.output.note(&format!("{loaded}: starting {live} of {} validators", args.nodes));
     let measured = async |network: &mut Network| {
         let plan = BenchPlan {
-            nodes: start(network, live, args.link).await?,
+            nodes: start(network, live, args, context).await?,
             warm_up: args.warm_up,
             window: args.window,
             offer,
@@ -413,22 +428,30 @@ async fn on_its_own_network(
     on_a_network(args, spec, context, measured).await
 }
 
-/// Starts the first `live` validators. The others run only until the first block, and only if a shard needs them for that.
-async fn start(network: &mut Network, live: usize, link: Option<Line>) -> Result<Vec<BenchNode>, CliError> {
+/// Starts the first `live` validators. The others run only until the network is set up, and only if a shard needs them for that.
+async fn start(
+    network: &mut Network,
+    live: usize,
+    args: &Args,
+    context: &Context,
+) -> Result<Vec<BenchNode>, CliError> {
     let names: Vec<String> = network.node_names().into_iter().take(live).collect();
-    if network.description().groups.iter().any(|group| group.engine.has_views()) {
-        network.start_all()?;
-        network.wait_ready(READY_WITHIN).await?;
-        for name in network.node_names().iter().skip(live) {
-            network.kill(name).await?;
-        }
-    } else {
-        names.iter().try_for_each(|name| network.start(name))?;
+    let needs_all = network.description().groups.iter().any(|group| group.engine.has_views());
+    let started = if needs_all { network.node_names() } else { names.clone() };
+    started.iter().try_for_each(|name| network.start(name))?;
+    network.wait_committed(&started, READY_WITHIN).await?;
+    let reopen = |network: &Network| {
+        Network::open(network.folder().parent().unwrap_or(network.folder()), &network.description().name)
+    };
+    if !args.no_upgrade {
+        Box::pin(protocol::upgrade(reopen(network)?, context)).await?;
+    }
+    for name in started.iter().skip(live) {
+        network.kill(name).await?;
     }
     network.wait_committed(&names, READY_WITHIN).await?;
-    if let Some(line) = link {
-        let dir = network.folder().parent().unwrap_or(network.folder());
-        with_bad_lines(Network::open(dir, &network.description().name)?, line).await?;
+    if let Some(line) = args.link {
+        with_bad_lines(reopen(network)?, line).await?;
     }
     let mut nodes = Vec::new();
     for name in names {

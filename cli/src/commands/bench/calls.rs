@@ -28,7 +28,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         .first()
         .ok_or_else(|| CliError::Usage("--engine needs at least one engine".into()))?;
     let measured = async |network: &mut Network| {
-        let nodes = start(network, args.nodes, args.link).await?;
+        let nodes = start(network, args.nodes, args, context).await?;
         let plain = PlainServer::start()?;
         let plan = CallsPlan {
             node: address_of(nodes.first())?,

@@ -30,7 +30,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let measured = async |network: &mut Network| {
         network.set_environment("WITAN_RPC__LIMIT_LOOPBACK", "true");
         network.set_environment("WITAN_RPC__REQUESTS_PER_SECOND", &LIMIT_PER_S.to_string());
-        let nodes = start(network, args.nodes, args.link).await?;
+        let nodes = start(network, args.nodes, args, context).await?;
         let nodes: Vec<SocketAddr> =
             nodes.iter().map(|node| address_of(Some(node))).collect::<Result<_, _>>()?;
         let plan = FloodPlan {

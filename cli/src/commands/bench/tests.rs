@@ -89,7 +89,18 @@ fn a_workload_sets_defaults_that_flags_override() {
     );
     assert_eq!(args(&["--workload", "hot-keys"]).shards, [1, 3]);
     assert_eq!(args(&["--workload", "trickle"]).rate, Some(Rate::PerSecond(1)));
-    for (workload, flag) in [("hot-keys", "--dead"), ("trickle", "--clients"), ("one-client", "--rate")] {
+    for (workload, nodes, shards, clients) in [
+        ("strict-read", 3, &[1][..], Some(1)),
+        ("wide-read", 4, &[3], Some(1)),
+        ("read-mostly", 4, &[1, 3], None),
+        ("rewrites", 4, &[1, 3], None),
+    ] {
+        let args = args(&["--workload", workload]);
+        assert_eq!((args.nodes, &*args.shards, args.clients), (nodes, shards, clients), "{workload}");
+    }
+    for (workload, flag) in
+        [("hot-keys", "--dead"), ("rewrites", "--keys"), ("trickle", "--clients"), ("one-client", "--rate")]
+    {
         args(&["--workload", workload]).check_workload().unwrap();
         args(&["--workload", workload, flag, "1"]).check_workload().unwrap_err();
     }

@@ -1,6 +1,6 @@
 //! Contention: a few accounts that many clients transfer between and read strictly.
 
-use super::batches::usage;
+use super::window::observe;
 use super::{BenchError, BenchNode};
 use crate::latency::{histogram, micros};
 use futures::future::try_join_all;
@@ -55,12 +55,16 @@ pub struct HotKeysReport {
     pub p99_ms: f64,
     /// The mean number of cores that the nodes kept busy.
     pub busy_cores: f64,
+    /// The blocks of all groups.
+    pub blocks: u64,
+    /// The answered strict reads that took a transaction instead of a poll.
+    pub fallbacks: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Ended {
     Transfer,
-    Read,
+    Read { fell_back: bool },
     Aborted,
 }
 
@@ -71,42 +75,41 @@ enum Ended {
 #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
 pub async fn run_hot_keys(plan: &HotKeysPlan) -> Result<HotKeysReport, BenchError> {
     let first = Client::new(&plan.nodes.first().ok_or(BenchError::NoNodes)?.rpc)?;
-    let (genesis, total) = (first.genesis().await?.genesis, plan.total(&first).await?);
+    let (genesis, total) = (first.genesis().await?.genesis, plan.total(&first).await?.0);
     let begin = Instant::now() + plan.warm_up;
     let window = begin..begin + plan.window;
     let clients = (0..).zip(plan.nodes.iter().cycle()).take(plan.clients);
     let clients = try_join_all(clients.map(|(number, node)| plan.run_client(number, node, total, &window)));
-    let cpu_time = async {
-        tokio::time::sleep_until(window.start.into()).await;
-        let before = usage(&plan.nodes)?.nodes;
-        tokio::time::sleep_until(window.end.into()).await;
-        Ok(usage(&plan.nodes)?.nodes.saturating_sub(before))
-    };
-    let (operations, cpu_time) = futures::try_join!(clients, cpu_time)?;
+    let (operations, work) = futures::try_join!(clients, observe(&plan.nodes, &window))?;
     let (operations, mut latencies_us) = (operations.concat(), histogram());
     for (_, latency) in operations.iter().filter(|(ended, _)| *ended != Ended::Aborted) {
         latencies_us.saturating_record(micros(*latency));
     }
     let count = |kind| operations.iter().filter(|(ended, _)| *ended == kind).count() as u64;
+    let fallbacks = count(Ended::Read { fell_back: true });
     Ok(HotKeysReport {
         engine: genesis.engine(GroupId(1)).ok_or(BenchError::NoGroups)?,
         shards: genesis.user_groups().count(),
         transfers: count(Ended::Transfer),
-        reads: count(Ended::Read),
+        reads: count(Ended::Read { fell_back: false }) + fallbacks,
         aborted: count(Ended::Aborted),
         ops_per_s: latencies_us.len() as f64 / plan.window.as_secs_f64(),
         p50_ms: latencies_us.value_at_quantile(0.5) as f64 / 1e3,
         p99_ms: latencies_us.value_at_quantile(0.99) as f64 / 1e3,
-        busy_cores: cpu_time.div_duration_f64(plan.window),
+        busy_cores: work.cpu_time.div_duration_f64(plan.window),
+        blocks: work.blocks,
+        fallbacks,
     })
 }
 
 impl HotKeysPlan {
-    async fn total(&self, node: &Client) -> Result<u128, ClientError> {
+    /// Returns the sum of the balances, and whether the read took a transaction.
+    async fn total(&self, node: &Client) -> Result<(u128, bool), ClientError> {
         let keys: Vec<Vec<u8>> =
             self.accounts.iter().map(|key| Key::balance_of(&Account(key.public())).0).collect();
-        let values = node.strict_states(&keys).await?.items.into_iter().map(|item| item.value);
-        Ok(values.map(|value| if let Some(ValueView::Balance(balance)) = value { balance } else { 0 }).sum())
+        let read = node.strict_states(&keys).await?;
+        let balance = |value| if let Some(ValueView::Balance(balance)) = value { balance } else { 0 };
+        Ok((read.items.into_iter().map(|item| balance(item.value)).sum(), read.heights.is_empty()))
     }
 
     async fn run_client(
@@ -129,8 +132,8 @@ impl HotKeysPlan {
                     transfer(writer, *from, *to).await?
                 }
                 _ => match self.total(&node).await {
-                    Ok(sum) if sum == total => Ended::Read,
-                    Ok(sum) => {
+                    Ok((sum, fell_back)) if sum == total => Ended::Read { fell_back },
+                    Ok((sum, _)) => {
                         let why = format!("the balances sum to {sum}, and not to {total}");
                         return Err(BenchError::Calls { method: "state_getMany", why });
                     }
@@ -167,6 +170,8 @@ impl fmt::Display for HotKeysReport {
             p50_ms,
             p99_ms,
             busy_cores,
+            blocks,
+            fallbacks,
         } = self;
         writeln!(
             f,
@@ -179,6 +184,7 @@ impl fmt::Display for HotKeysReport {
             "  throughput  {ops_per_s:>7.0} ops/s  ({transfers} transfers, {reads} strict reads, {aborted} aborted)"
         )?;
         writeln!(f, "  latency     {p50_ms:>7.1} ms p50, {p99_ms:.1} ms p99")?;
+        writeln!(f, "  blocks      {blocks:>7}  ({fallbacks} strict reads took a transaction)")?;
         write!(f, "  CPU         {busy_cores:>7.2} cores over all nodes")
     }
 }

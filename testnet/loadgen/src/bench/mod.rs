@@ -9,6 +9,7 @@
 //!
 //! - [`run_across`] measures the latency and CPU cost of cross-shard transactions.
 //! - [`run_hot_keys`] measures throughput under contention.
+//! - [`run_mix`] measures strict reads, alone or among writes.
 //! - [`run_calls`] measures individual RPC methods against a no-op baseline.
 //! - [`run_flood`] measures the effect of an RPC flood on block intervals.
 //!
@@ -20,6 +21,7 @@ mod connection;
 mod cross_shard;
 mod flood;
 mod hot_keys;
+mod mix;
 mod preload;
 pub mod process;
 mod report;
@@ -29,11 +31,13 @@ mod submission;
 mod suite;
 mod unbatched;
 pub mod verify_cost;
+mod window;
 
 pub use calls::{CallsPlan, CallsReport, MethodFigures, no_op, run_calls};
 pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across};
 pub use flood::{FloodPlan, FloodReport, Flooded, flood, run_flood};
 pub use hot_keys::{HotKeysPlan, HotKeysReport, run_hot_keys};
+pub use mix::{Mix, MixPlan, MixReport, run_mix};
 pub use report::{AfterKill, BenchReport, Offered};
 pub use run::{BenchNode, BenchPlan, Offer, run, run_layout};
 pub use suite::{EngineRun, Suite, WithDead, WithKilled};
