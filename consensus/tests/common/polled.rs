@@ -24,7 +24,7 @@ struct Read {
     lowest: Vec<Option<Mark>>,
 }
 
-/// What the members have answered.
+/// The members' answers.
 #[derive(Debug)]
 pub struct Polls {
     kind: EngineKind,
@@ -89,7 +89,7 @@ impl Polls {
         marks::reached(self.kind, instance().epoch, tip)
     }
 
-    /// What each poll requires that has enough answers.
+    /// The required mark of each poll that has enough answers.
     fn required(&self, answers: &[Option<Mark>]) -> impl Iterator<Item = Mark> {
         self.quorums.iter().filter_map(move |(members, quorum)| {
             marks::required(members.iter().filter_map(|member| answers[member.at()]), *quorum)

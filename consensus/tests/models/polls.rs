@@ -53,7 +53,7 @@ pub trait Polled: Model {
     /// The mistake in the poll rule, if any.
     fn mistake(&self) -> Option<Mistake>;
 
-    /// What `Engine::mark` returns at each honest member.
+    /// The result of `Engine::mark` at each honest member.
     fn marks(&self, state: &Self::State) -> Marks;
 
     /// A bound on each member's present and future marks.

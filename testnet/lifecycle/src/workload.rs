@@ -1,4 +1,4 @@
-//! What the applications do. Every workload but the tallies runs once per client library, with one request in flight.
+//! The applications' workloads. All but the tallies run once per client library, with one request in flight.
 //!
 //! Their data are append-only lists of unique items, so the final state shows which transactions took effect, and every
 //! value that a key has had.

@@ -31,7 +31,7 @@ const REQUIRED: [(&str, usize); 20] = [
 ];
 const POLLED_READS: &str = "polled reads across shards";
 const SCANS: &str = "consistent scans across shards";
-/// What the tallies must have been told, and how often.
+/// The results that the tallies must include, with their minimum counts.
 const REQUIRED_TALLIES: [(&str, usize); 4] =
     [("transfers", 100), (POLLED_READS, 100), ("reads by transaction", 3), (SCANS, 100)];
 /// What must happen a few times more after a rollback.
