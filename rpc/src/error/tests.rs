@@ -54,8 +54,11 @@ fn every_error_says_reason_retryable_and_hint() {
 
 #[test]
 fn codes_are_those_of_the_contract() {
-    let codes: Vec<i32> = one_of_each().iter().take(11).map(RpcError::code).collect();
-    let contract = [-32602, -32022, -32023, -32030, -32031, -32032, -32034, -32040, -32041, -32603, -32030];
+    let codes: Vec<i32> = one_of_each().iter().take(13).map(RpcError::code).collect();
+    let contract = [
+        -32602, -32022, -32023, -32030, -32031, -32032, -32034, -32034, -32040, -32040, -32041, -32603,
+        -32030,
+    ];
     assert_eq!(codes, contract);
 }
 
