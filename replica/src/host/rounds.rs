@@ -36,6 +36,8 @@ struct Shard {
 pub(super) struct Rounds {
     /// The hosted shards that have neighbours.
     shards: BTreeMap<GroupId, Shard>,
+    /// The height of the latest envelope, by source and destination.
+    relayed: BTreeMap<(GroupId, GroupId), Height>,
     mutant: Mutant,
 }
 
@@ -49,6 +51,12 @@ impl Rounds {
         if relay.envelope.contents.messages.is_empty() || [source, relay.to].contains(&GroupId::ROOT) {
             return;
         }
+        // A busy shard defers its acknowledgements, so retransmissions can go on long after the last message.
+        let relayed = self.relayed.entry((source, relay.to)).or_default();
+        if relay.envelope.seal.outcome.height <= *relayed {
+            return;
+        }
+        *relayed = relay.envelope.seal.outcome.height;
         self.shards.entry(source).or_default().neighbours.insert(relay.to, now);
         let destination = self.shards.entry(relay.to).or_default();
         destination.neighbours.insert(source, now);
@@ -65,6 +73,7 @@ impl Rounds {
 
     pub(super) fn remove(&mut self, group: GroupId) {
         self.shards.remove(&group);
+        self.relayed.retain(|(source, _), _| *source != group);
     }
 
     /// Notes a shard's state after a step.

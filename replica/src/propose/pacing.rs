@@ -44,6 +44,8 @@ const CRASH_FAULT_PACE: Pace = Pace { min_transactions: 4, gap: Duration::from_m
 const MAX_ROUND_WAIT: Duration = Duration::from_millis(100);
 /// From this many transactions on, a block amortizes its cost, and its shard keeps its own pace.
 const MAX_ROUND_TRANSACTIONS: usize = 256;
+/// That limit under CPU pressure, where the spacing of blocks saves more than a round does.
+const MAX_PRESSED_ROUND_TRANSACTIONS: usize = 32;
 
 /// The block time of the next deadline: a cross-shard timeout or retry, or the end of a parked transaction's
 /// lifetime, of its backoff, or of a claim that blocks it.
@@ -167,7 +169,8 @@ impl<S: Store> Pacing<'_, S> {
     }
 
     fn is_in_round(&self, in_parent: usize) -> bool {
-        self.cx.round != Round::Alone && in_parent.max(self.undecided.transactions()) < MAX_ROUND_TRANSACTIONS
+        let limit = if self.cx.stretch > 1 { MAX_PRESSED_ROUND_TRANSACTIONS } else { MAX_ROUND_TRANSACTIONS };
+        self.cx.round != Round::Alone && in_parent.max(self.undecided.transactions()) < limit
     }
 
     /// Time left in the wait for the parent's seal and for the neighbouring shards.

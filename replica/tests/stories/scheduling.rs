@@ -4,7 +4,7 @@ use crate::cluster::{client, put};
 use crate::hosts::Hosts;
 use std::time::Duration;
 use witan_ledger::Store as _;
-use witan_replica::{Message, Origin, PlantedFault};
+use witan_replica::{Event, Message, Origin, PlantedFault};
 use witan_types::{GroupId, Height, Key, Op, Transaction};
 
 const ONE: GroupId = GroupId(1);
@@ -44,15 +44,28 @@ impl Shards {
 
     /// Submits a transaction to every validator, and returns whether its shard made a block at once.
     fn runs(&mut self, group: GroupId, ops: Vec<Op>) -> bool {
-        self.salt += 1;
-        let blank = put(&self.hosts.genesis, self.salt, self.hosts.now().wall_ms + 60_000).transaction;
-        let (tx, height) = (Transaction { ops, ..blank }.sign(&client()), self.height(group));
-        for at in 0..4 {
-            let list = vec![(Origin::Local, tx.clone().into())];
-            self.hosts.with_host(at, |host, now| drop(host.submit(now, group, list)));
-        }
+        let height = self.height(group);
+        self.submit(group, &[ops]);
         self.hosts.pass(MOMENT);
         self.height(group) > height
+    }
+
+    fn submit(&mut self, group: GroupId, transactions: &[Vec<Op>]) {
+        let mut signed = Vec::new();
+        for ops in transactions {
+            self.salt += 1;
+            let blank = put(&self.hosts.genesis, self.salt, self.hosts.now().wall_ms + 60_000).transaction;
+            signed.push(Transaction { ops: ops.clone(), ..blank }.sign(&client()));
+        }
+        for at in 0..4 {
+            let list = signed.iter().map(|tx| (Origin::Local, tx.clone().into())).collect();
+            self.hosts.with_host(at, |host, now| drop(host.submit(now, group, list)));
+        }
+    }
+
+    /// Spaces the first shard's blocks by 100 ms, unless it is in a round.
+    fn apply_cpu_pressure(&mut self) {
+        (0..4).for_each(|at| self.hosts.step(at, ONE, Event::Stretch(4)));
     }
 
     /// Makes a key of the first shard hot, and leaves a cross-shard add to it undecided.
@@ -100,6 +113,33 @@ fn a_round_starts_once_its_envelopes_are_delivered() {
         assert!(shards.runs(ONE, vec![shards.put(ONE, "b"), shards.put(TWO, "b")]));
         assert_eq!(shards.runs(TWO, vec![shards.put(TWO, "c")]), mutant.is_some());
     }
+}
+
+#[test]
+fn retransmissions_do_not_keep_busy_shards_in_rounds() {
+    let mut shards = Shards::start(None);
+    assert!(shards.runs(ONE, vec![shards.put(ONE, "a"), shards.put(TWO, "a")]));
+    // A busy shard defers its acknowledgement, so the last envelope is resent in every heartbeat.
+    for _ in 0..40 {
+        shards.runs(TWO, vec![shards.put(TWO, "b")]);
+        shards.runs(ONE, vec![shards.put(ONE, "b")]);
+    }
+    shards.apply_cpu_pressure();
+    assert!(!shards.runs(ONE, vec![shards.put(ONE, "c")]));
+}
+
+#[test]
+fn cpu_pressure_spaces_all_but_the_smallest_blocks_of_a_round() {
+    let mut shards = Shards::start(None);
+    assert!(shards.runs(ONE, vec![shards.put(ONE, "a"), shards.put(TWO, "a")]));
+    shards.hosts.pass(Duration::from_millis(200));
+    shards.apply_cpu_pressure();
+    assert!(shards.runs(ONE, vec![shards.put(ONE, "b")]));
+    assert!(shards.runs(ONE, vec![shards.put(ONE, "c")]));
+    shards.submit(ONE, &vec![vec![shards.put(ONE, "d")]; 32]);
+    shards.hosts.pass(MOMENT);
+    assert_eq!(shards.hosts.status(0, ONE).mempool_count, 0);
+    assert!(!shards.runs(ONE, vec![shards.put(ONE, "e")]));
 }
 
 #[test]
