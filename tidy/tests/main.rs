@@ -93,8 +93,9 @@ const FORBIDDEN_IN_PURE: [&str; 14] = [
     "std::time::SystemTime",
 ];
 
+/// Found at run time, because checkouts that share a build folder also share this program.
 fn workspace() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).parent().unwrap().to_path_buf()
 }
 
 fn cargo(arguments: &[&str]) -> String {

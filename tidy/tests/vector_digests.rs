@@ -2,11 +2,11 @@
 //!
 //! A vector file is any file but Rust source that is named `vectors.txt` or lies in a folder `vectors`.
 
+use crate::workspace;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
 
 /// One line per case: its digest, the path of its file and, if the file holds several, its name.
 const LIST: &str = "compat/vector-digests.txt";
@@ -16,10 +16,6 @@ const RELEASES: [(&str, usize, &str); 2] = [
     ("c0e00f1", 338, "abdb37a0a4b75b7c7512500f6316aec78a90aa05b69971aa8a82cece723d6b0f"),
 ];
 const ADVICE: &str = "Vectors are append-only: see \"Changing a format\" in CONTRIBUTING.md.";
-
-fn workspace() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
-}
 
 fn digest<'a>(lines: impl IntoIterator<Item = &'a str>) -> String {
     let text: String = lines.into_iter().flat_map(|line| [line, "\n"]).collect();
