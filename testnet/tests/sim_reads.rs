@@ -56,6 +56,13 @@ fn nodes_that_host_some_shards_read_those_by_a_poll() {
     assert!(reports.iter().all(|it| it.reads.polled > 20 && it.reads.fallbacks > 20));
 }
 
+/// Node 2 answers a pre-vote in a new shard, loses its disk before it has any record there, and later votes.
+#[test]
+fn a_founder_may_vote_after_it_loses_a_disk_without_records() {
+    let reports = hold_every_promise(vec![varied(414)]);
+    assert!(reports.iter().all(|it| it.epochs.lost_disks > 0 && it.moves.added_shards > 0));
+}
+
 #[test]
 fn a_run_with_reads_replays_exactly() {
     let scenario = Scenario::of(2, 4).sharded(2).with_reads();

@@ -139,9 +139,13 @@ impl World {
                 _ => None,
             };
             let hosted = self.hosted(at, group);
+            // A member may have sent messages that bind it to nothing and need no record, such as Raft's pre-votes.
+            let has_recorded = current.is_some() || !hosted.disk.records().is_empty();
             hosted.disk.erase(marker);
             hosted.write_ahead = WriteAhead::new(group);
-            self.checkers(group).epochs.loses_records(at);
+            if has_recorded {
+                self.checkers(group).epochs.loses_records(at);
+            }
         }
         self.epoch_faults.last_victim = Some(at);
         self.epoch_faults.counts.lost_disks += 1;
