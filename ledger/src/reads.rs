@@ -18,7 +18,7 @@ use crate::model::value::Entry;
 use crate::store::Store;
 use std::collections::BTreeMap;
 use std::fmt;
-use witan_types::{GroupId, Height, Key, TxId};
+use witan_types::{Epoch, GroupId, Height, Key, TxId};
 
 /// The shards from which a node can read.
 pub type Shards<'a> = BTreeMap<GroupId, ShardState<'a>>;
@@ -27,6 +27,7 @@ pub type Shards<'a> = BTreeMap<GroupId, ShardState<'a>>;
 #[derive(Clone, Copy)]
 pub struct ShardState<'a> {
     point: CutPoint,
+    epoch: Epoch,
     flushed: Option<Height>,
     state: &'a GroupState,
     entries: &'a dyn StateView,
@@ -49,7 +50,8 @@ impl<'a> ShardState<'a> {
     pub fn of<S: Store>(ledger: &'a Ledger<S>) -> ShardState<'a> {
         let (tip, block_id) = (ledger.tip(), ledger.tip_outcome().block_id);
         let point = CutPoint { height: tip.height, block_id, time_ms: tip.time_ms };
-        ShardState { point, flushed: ledger.flushed_height(), state: ledger.state(), entries: ledger }
+        let flushed = ledger.flushed_height();
+        ShardState { point, epoch: tip.epoch, flushed, state: ledger.state(), entries: ledger }
     }
 
     /// Whether the shard owns any slot.
@@ -67,10 +69,12 @@ impl<'a> ShardState<'a> {
         self.state.ownership().owns(key) && !self.has_frozen(Some(slot_of(key)))
     }
 
-    /// Whether this state has consumed a message that `source` has yet to send.
+    /// Whether this state has consumed a message that `source` has yet to send. A source that has left the epoch of that
+    /// message never will: a forced recovery has dropped it.
     fn is_ahead_of(&self, source: &ShardState<'_>) -> bool {
         let (own, other) = (self.state.group().id, source.state.group().id);
-        self.state.channels().consumed(other) > source.state.channels().sent(own)
+        let channels = self.state.channels();
+        channels.consumed(other) > source.state.channels().sent(own) && channels.fence(other) >= source.epoch
     }
 
     fn is_deciding(&self, id: &TxId) -> bool {

@@ -209,6 +209,11 @@ impl Channels {
         self.fences.entry(group).or_insert(epoch);
     }
 
+    /// The oldest epoch of a group whose envelopes count. No consumed message is from a later one.
+    pub(crate) fn fence(&self, source: GroupId) -> Epoch {
+        self.fences.get(&source).copied().unwrap_or(Epoch(1))
+    }
+
     /// Whether an envelope is signed by the keys of an epoch that this group has seen replaced.
     pub(crate) fn is_fenced(&self, envelope: &Envelope) -> bool {
         self.fences.get(&envelope.source()).is_some_and(|fence| envelope.seal.outcome.epoch < *fence)

@@ -5,6 +5,7 @@ use crate::configuration::{Certificate, SignedRecovery};
 use crate::directory::Directory;
 use crate::fixtures::{self, get, put};
 use crate::moves::MoveStage;
+use crate::reads::{Draft, Obstacle, ShardState};
 use crate::value::{FailureReason, TransactionOutcome, Version};
 use std::collections::BTreeSet;
 use witan_types::action::GENERATIONS_PROTOCOL;
@@ -337,4 +338,20 @@ fn the_end_of_an_epoch_follows_from_the_bases_of_the_older_recoveries_after_it()
         assert_eq!(ends.map(|it| it.unwrap().0), [10, earliest, with_blocks], "{bases:?}");
         assert_eq!(directory.epoch_end(record, |_| None).is_some(), bases == [(10, 0), (8, 0)], "{bases:?}");
     }
+}
+
+#[test]
+fn a_scan_does_not_wait_for_messages_that_a_forced_recovery_has_dropped() {
+    let obstacle = |network: &Network| {
+        let shards = (1..=3).map(|id| (GroupId(id), ShardState::of(network.ledger(id)))).collect();
+        Draft::of_range(&"k".into(), None, &shards).err()
+    };
+    let mut network = Network::with_generations();
+    let backup = network.backup();
+    network.run(1, vec![put(&network.key(1, "k"), "x"), put(&network.key(2, "k"), "x")]);
+    network.until_settled();
+    network.restore_group(&backup, 1);
+    assert_eq!(obstacle(&network), Some(Obstacle::Lagging));
+    network.recover(&[1]);
+    assert_eq!(obstacle(&network), None);
 }

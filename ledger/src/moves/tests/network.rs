@@ -195,6 +195,14 @@ impl Network {
         (self.sent, self.held) = (sent.clone(), BTreeMap::new());
     }
 
+    /// Returns one group to a backup. The others keep what they have consumed from it.
+    pub(super) fn restore_group(&mut self, Backup(stores, _): &Backup, id: u32) {
+        let (ledger, _) = Ledger::open(stores[id as usize].clone(), &self.genesis, GroupId(id)).unwrap();
+        self.ledgers[id as usize] = ledger.under(Scheme::StandIn);
+        self.held.remove(&id);
+        self.sent.retain(|(source, _), _| *source != id);
+    }
+
     /// Reopens the groups of genesis from their stores.
     pub(super) fn restart(&mut self, mutant: Option<PlantedFault>) {
         let backup = self.backup();
