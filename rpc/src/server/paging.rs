@@ -58,6 +58,12 @@ impl<'a> Paging<'a> {
         page
     }
 
+    /// Whether a recovery since `begin` has changed the generation of one of these blocks.
+    pub(super) fn is_overtaken(&self, blocks: &[(GroupId, Height)]) -> bool {
+        let now = Lineages::read(self.backend);
+        blocks.iter().any(|(group, height)| now.at(*group, *height) != self.before.at(*group, *height))
+    }
+
     pub(super) fn bookmark(&self, position: Position) -> Bookmark {
         self.before.bookmark(position)
     }

@@ -29,6 +29,8 @@ pub struct FakeChain {
     pub lineage: Mutex<Lineage>,
     /// Whether the transactions concern every account.
     pub pays_all: AtomicBool,
+    /// Whether a recovery happens while the next consistent scan waits for its cut.
+    pub recovers_in_scan: AtomicBool,
 }
 
 impl Default for FakeChain {
@@ -40,6 +42,7 @@ impl Default for FakeChain {
             view: AtomicU64::new(40),
             floor: AtomicU64::new(0),
             pays_all: AtomicBool::new(false),
+            recovers_in_scan: AtomicBool::new(false),
             lineage: Mutex::default(),
         }
     }

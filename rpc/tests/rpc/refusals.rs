@@ -367,6 +367,19 @@ async fn a_cursor_continues_after_a_recovery_only_if_its_blocks_are_kept() {
 }
 
 #[tokio::test]
+async fn a_consistent_scan_that_waits_for_a_recovery_continues_on_the_recovered_chain() {
+    let (network, mut request) = (devnet().await, json!({"prefix": "0x", "limit": 1, "consistent": true}));
+    network.node.chain.recovers_in_scan.store(true, std::sync::atomic::Ordering::Relaxed);
+    let mut first = network.result("state_scan", request.clone()).await;
+    request["cursor"] = first["nextCursor"].take();
+    let second = network.result("state_scan", request).await;
+    assert_eq!(
+        (&first["positions"][0]["generation"], &first["positions"]),
+        (&json!("1-000000000000000a"), &second["positions"])
+    );
+}
+
+#[tokio::test]
 async fn a_block_cursor_from_a_longer_chain_skips_no_blocks() {
     let network = devnet().await;
     for order in ["asc", "desc"] {

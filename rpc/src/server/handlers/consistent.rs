@@ -32,15 +32,21 @@ pub(super) async fn scan(
     limit: usize,
     text: Option<&str>,
 ) -> Result<ScanPage, RpcError> {
-    let (paging, query) = (Paging::begin(service.backend.as_ref(), text)?, query_of(&range, order));
+    let (mut paging, query) = (Paging::begin(service.backend.as_ref(), text)?, query_of(&range, order));
     let from: Option<CutCursor> = paging.cursor.map(cursor::read).transpose()?;
     if from.as_ref().is_some_and(|it| it.query != query || !cursor::is_within(&range, &it.key)) {
         return Err(RpcError::CursorInvalid);
     }
     let from = from.map(|CutCursor { heights, view, key, .. }| CutNext { heights, view, key });
     let blocks = from.as_ref().map(|it| it.heights.clone()).unwrap_or_default();
-    let CutSlice { items, next, at, heights } =
-        paging.confirm(blocks, service.backend.scan_consistently(from, (range, order), limit).await)?;
+    let read = || service.backend.scan_consistently(from.clone(), (range.clone(), order), limit);
+    let mut page = read().await;
+    // A first page waits for its cut, which a recovery may be needed for. Nothing then tells which chain it is on.
+    if from.is_none() && page.as_ref().is_ok_and(|it| paging.is_overtaken(&it.heights)) {
+        paging = Paging::begin(service.backend.as_ref(), None)?;
+        page = read().await;
+    }
+    let CutSlice { items, next, at, heights } = paging.confirm(blocks, page)?;
     let next_cursor = next.map(|CutNext { heights, view, key }| {
         paging.next(cursor::write(&CutCursor { query, heights: heights.clone(), view, key }), heights)
     });

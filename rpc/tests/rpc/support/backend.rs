@@ -5,8 +5,8 @@ use jsonrpsee::core::async_trait;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use witan_rpc::server::{
-    Backend, BlockSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom, HistorySlice, ListFrom,
-    LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
+    Backend, BlockSlice, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom,
+    HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
 };
 use witan_rpc::*;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
@@ -373,6 +373,23 @@ impl Backend for FakeNode {
         let items = keys.iter().take(limit).map(|key| self.item(key)).collect();
         let next = keys.get(limit).map(|key| ScanNext { group: GroupId(1), key: Some(key.to_vec()) });
         Ok(ScanSlice { items, next, at: self.point(at)? })
+    }
+
+    async fn scan_consistently(
+        &self,
+        from: Option<CutNext>,
+        (range, _): (ScanRange, parameter::Order),
+        limit: usize,
+    ) -> Result<CutSlice, RpcError> {
+        if self.chain.recovers_in_scan.swap(false, Ordering::Relaxed) {
+            self.chain.recover(TIP - 1);
+        }
+        let from = from.map(|it| ScanNext { group: GroupId(1), key: Some(it.key) });
+        let ScanSlice { items, next, at } = self.scan(from, range, limit, At::Height(TIP)).await?;
+        let heights = vec![(at.group, at.height)];
+        let next =
+            next.and_then(|it| it.key).map(|key| CutNext { heights: heights.clone(), view: None, key });
+        Ok(CutSlice { items, next, at, heights })
     }
 
     async fn strict_states(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {

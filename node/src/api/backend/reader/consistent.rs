@@ -114,7 +114,8 @@ impl Scanner {
             ),
             _ => (
                 NotReady::Syncing,
-                "this node has not reached a state of all shards that is current and consistent",
+                "this node has not reached a state of all shards that is current and consistent, or a key in the range \
+                 is locked by a transaction that does not end",
             ),
         };
         RpcError::NotReady { reason, detail: detail.into() }
