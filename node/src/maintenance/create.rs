@@ -31,6 +31,9 @@ pub struct SnapshotReport {
     /// After creation: whether no group has consumed a message that its sender, at its own height, has not sent yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consistent: Option<bool>,
+    /// After creation: the groups of which it omits the blocks of 5 s or more, in order to be consistent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stale_groups: Vec<GroupId>,
     /// After a restore: the folder that now holds the previous ledger, if there was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_ledger: Option<PathBuf>,
@@ -204,7 +207,15 @@ impl Ledgers {
         })?;
         let (path, chain) = (out.name.to_owned(), manifest.chain.to_string());
         Ok((
-            SnapshotReport { path, bytes, chain, groups, consistent: Some(true), previous_ledger: None },
+            SnapshotReport {
+                path,
+                bytes,
+                chain,
+                groups,
+                consistent: Some(true),
+                stale_groups: cut.stale_groups(views),
+                previous_ledger: None,
+            },
             file,
         ))
     }

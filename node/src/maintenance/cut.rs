@@ -12,6 +12,8 @@ use witan_types::{GroupId, Height};
 /// The number of views tried for one whose sealed tips are consistent, and (`VIEW_INTERVAL`) the time between them.
 const VIEWS: usize = 25;
 const VIEW_INTERVAL: Duration = Duration::from_millis(20);
+/// A group is stale if a cut omits its blocks of this long; milliseconds.
+const STALE_AFTER_MS: u64 = 5_000;
 
 pub(super) type Views<'a> = BTreeMap<GroupId, LedgerSnapshot<'a>>;
 type Heights = BTreeMap<GroupId, Height>;
@@ -58,6 +60,18 @@ impl Cut {
             }
         }
         Some(self)
+    }
+
+    /// The groups that it holds far below their sealed tips.
+    pub(super) fn stale_groups(&self, views: &Views<'_>) -> Vec<GroupId> {
+        let omitted_ms = |group: &GroupId, height: &Height| {
+            let view = views.get(group).filter(|it| it.sealed_tip() > *height)?;
+            let (first, last) = (view.block_header(height + 1)?, view.block_header(view.sealed_tip())?);
+            last.time_ms.checked_sub(first.time_ms)
+        };
+        let stale =
+            self.heights.iter().filter(|(group, height)| omitted_ms(group, height) >= Some(STALE_AFTER_MS));
+        stale.map(|(group, _)| *group).collect()
     }
 
     /// Returns the group to lower if a shard's block does not fit the directory.

@@ -147,7 +147,15 @@ fn read<E: From<NodeError>>(
         return Err(rejected(path, format!("it was altered: {bound}{trailing} bytes follow its end")).into());
     }
     let (path, chain) = (path.to_owned(), chain.to_string());
-    Ok(SnapshotReport { path, bytes, chain, groups, consistent: None, previous_ledger: None })
+    Ok(SnapshotReport {
+        path,
+        bytes,
+        chain,
+        groups,
+        consistent: None,
+        stale_groups: Vec::new(),
+        previous_ledger: None,
+    })
 }
 
 /// Verifies every part of a snapshot file against the seals of the validators in `genesis`.

@@ -41,6 +41,21 @@ fn a_cut_ends_before_a_message_whose_block_is_not_sealed_here() {
 }
 
 #[test]
+fn a_report_names_the_groups_that_a_cut_holds_far_back() {
+    let (mut chains, _) = started();
+    chains.approve(Action::SetEngine { group: SHARD, engine: EngineKind::Pbft });
+    chains.block(SHARD);
+    chains.unseal(ROOT);
+    let stale = |chains: &Chains| {
+        let home = chains.home();
+        create_snapshot(&Home::new(home.path()), &home.path().join("out"), &|_| ()).unwrap().stale_groups
+    };
+    assert_eq!(stale(&chains), []);
+    (0..5).for_each(|_| chains.block(SHARD));
+    assert_eq!(stale(&chains), [SHARD]);
+}
+
+#[test]
 fn a_cut_omits_a_shard_that_only_an_unsealed_block_adds() {
     let ((mut chains, tips), group) = (started(), GroupId(2));
     chains.approve(Action::AddShard { group, engine: EngineKind::Raft, places: vec![ValidatorIndex(0)] });

@@ -35,6 +35,23 @@ pub(crate) fn snapshot(
     scratch: Option<&Path>,
     output: Output,
 ) -> Result<Fetched<SnapshotReport>, CliError> {
+    let fetched = take_snapshot(home, scratch, output)?;
+    let SnapshotReport { groups, stale_groups, .. } = &fetched.report;
+    for stale in groups.iter().filter(|it| stale_groups.contains(&it.group)) {
+        output.warn(format!(
+            "group {} is taken at block {}, without its recent writes: they depend on blocks of another group that this \
+             node lacks. Either the node is behind, or a forced recovery has dropped those blocks.",
+            stale.group, stale.height
+        ));
+    }
+    Ok(fetched)
+}
+
+fn take_snapshot(
+    home: &Home,
+    scratch: Option<&Path>,
+    output: Output,
+) -> Result<Fetched<SnapshotReport>, CliError> {
     if home.require_stopped().is_ok() {
         let spool = || Ok(with_progress(output, |report| spool_snapshot(home, scratch, report))?);
         let (report, file) = owner::within(home, output, spool)?;

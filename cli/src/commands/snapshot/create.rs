@@ -111,8 +111,8 @@ fn to_file(home: &Home, path: &Path, output: Output) -> Result<SnapshotReport, C
 fn finish(report: SnapshotReport, path: &Path, output: Output) -> SnapshotReport {
     if report.consistent == Some(false) {
         output.warn(
-            "one group depends on blocks of another that this node does not have yet. The snapshot can restore a \
-             node, but not the whole network, and sums across groups may be off.",
+            "one group depends on blocks of another that this node does not have yet, or that a forced recovery \
+             has dropped. The snapshot can restore a node, but not the whole network, and sums across groups may be off.",
         );
     }
     // JSON holds only Unicode.
