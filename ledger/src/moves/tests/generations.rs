@@ -340,18 +340,32 @@ fn the_end_of_an_epoch_follows_from_the_bases_of_the_older_recoveries_after_it()
     }
 }
 
+fn scan_obstacle(network: &Network) -> Option<Obstacle> {
+    let shards = (1..=3).map(|id| (GroupId(id), ShardState::of(network.ledger(id)))).collect();
+    Draft::of_range(&"k".into(), None, &shards).err()
+}
+
 #[test]
 fn a_scan_does_not_wait_for_messages_that_a_forced_recovery_has_dropped() {
-    let obstacle = |network: &Network| {
-        let shards = (1..=3).map(|id| (GroupId(id), ShardState::of(network.ledger(id)))).collect();
-        Draft::of_range(&"k".into(), None, &shards).err()
-    };
     let mut network = Network::with_generations();
     let backup = network.backup();
     network.run(1, vec![put(&network.key(1, "k"), "x"), put(&network.key(2, "k"), "x")]);
     network.until_settled();
     network.restore_group(&backup, 1);
-    assert_eq!(obstacle(&network), Some(Obstacle::Lagging));
+    assert_eq!(scan_obstacle(&network), Some(Obstacle::Lagging));
     network.recover(&[1]);
-    assert_eq!(obstacle(&network), None);
+    assert_eq!(scan_obstacle(&network), None);
+}
+
+#[test]
+fn a_scan_waits_for_a_lagging_source_in_a_later_epoch() {
+    let mut network = Network::with_generations();
+    network.recover(&[1]);
+    network.until_settled();
+    let behind = network.backup();
+    network.run(1, vec![put(&network.key(1, "k"), "x"), put(&network.key(2, "k"), "x")]);
+    network.until_settled();
+    assert_eq!(scan_obstacle(&network), None);
+    network.restore_group(&behind, 1);
+    assert_eq!(scan_obstacle(&network), Some(Obstacle::Lagging));
 }
