@@ -202,7 +202,14 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
     let recovery = recovery(generation)?;
     let action = Action::recover(recovery.clone(), generation.unwrap_or(0));
     roster.after(&action).map_err(Refusal::Invalid)?;
-    let notes = [losses(group, base), member_notes, consequences(group, generation)].concat();
+    let mut notes = [losses(group, base), member_notes, consequences(group, generation)].concat();
+    if request.force {
+        notes.push(
+            "Warning: --force may hide that another group has acted on a lost block. The two could then no longer \
+             transact with each other, and keys could stay locked for good."
+                .into(),
+        );
+    }
     Ok(RecoveryPlan { action, recovery, generation, holder: base.report.node, notes })
 }
 
