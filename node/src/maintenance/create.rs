@@ -31,7 +31,7 @@ pub struct SnapshotReport {
     /// After creation: whether no group has consumed a message that its sender, at its own height, has not sent yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consistent: Option<bool>,
-    /// After creation: the groups of which it omits the blocks of 5 s or more, in order to be consistent.
+    /// After creation: the groups whose omitted blocks include one at least 5 s older than the node's newest block.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_groups: Vec<GroupId>,
     /// After a restore: the folder that now holds the previous ledger, if there was one.

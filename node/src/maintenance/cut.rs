@@ -12,7 +12,7 @@ use witan_types::{GroupId, Height};
 /// The number of views tried for one whose sealed tips are consistent, and (`VIEW_INTERVAL`) the time between them.
 const VIEWS: usize = 25;
 const VIEW_INTERVAL: Duration = Duration::from_millis(20);
-/// A group is stale if a cut omits its blocks of this long; milliseconds.
+/// The age at which an omitted block makes its group stale. A cut may omit younger blocks on any busy network.
 const STALE_AFTER_MS: u64 = 5_000;
 
 pub(super) type Views<'a> = BTreeMap<GroupId, LedgerSnapshot<'a>>;
@@ -62,15 +62,19 @@ impl Cut {
         Some(self)
     }
 
-    /// The groups that it holds far below their sealed tips.
+    /// Returns the groups from which the cut omits an old sealed block. Age is measured against the newest sealed
+    /// block of any group, because an idle group's own time stands still.
     pub(super) fn stale_groups(&self, views: &Views<'_>) -> Vec<GroupId> {
-        let omitted_ms = |group: &GroupId, height: &Height| {
+        let tips = views.values().filter_map(|view| view.block_header(view.sealed_tip()));
+        let newest_ms = tips.map(|header| header.time_ms).max();
+        let omitted_age_ms = |group: &GroupId, height: &Height| {
             let view = views.get(group).filter(|it| it.sealed_tip() > *height)?;
-            let (first, last) = (view.block_header(height + 1)?, view.block_header(view.sealed_tip())?);
-            last.time_ms.checked_sub(first.time_ms)
+            newest_ms?.checked_sub(view.block_header(height + 1)?.time_ms)
         };
-        let stale =
-            self.heights.iter().filter(|(group, height)| omitted_ms(group, height) >= Some(STALE_AFTER_MS));
+        let stale = self
+            .heights
+            .iter()
+            .filter(|(group, height)| omitted_age_ms(group, height) >= Some(STALE_AFTER_MS));
         stale.map(|(group, _)| *group).collect()
     }
 

@@ -42,17 +42,19 @@ fn a_cut_ends_before_a_message_whose_block_is_not_sealed_here() {
 
 #[test]
 fn a_report_names_the_groups_that_a_cut_holds_far_back() {
-    let (mut chains, _) = started();
-    chains.approve(Action::SetEngine { group: SHARD, engine: EngineKind::Pbft });
-    chains.block(SHARD);
-    chains.unseal(ROOT);
-    let stale = |chains: &Chains| {
+    // Each block advances its own group's clock by a second.
+    let stale = |root_blocks: usize, shard_blocks: usize| {
+        let (mut chains, _) = started();
+        (0..root_blocks).for_each(|_| chains.block(ROOT));
+        chains.approve(Action::SetEngine { group: SHARD, engine: EngineKind::Pbft });
+        (0..shard_blocks).for_each(|_| chains.block(SHARD));
+        chains.unseal(ROOT);
         let home = chains.home();
         create_snapshot(&Home::new(home.path()), &home.path().join("out"), &|_| ()).unwrap().stale_groups
     };
-    assert_eq!(stale(&chains), []);
-    (0..5).for_each(|_| chains.block(SHARD));
-    assert_eq!(stale(&chains), [SHARD]);
+    assert_eq!(stale(0, 1), []);
+    assert_eq!(stale(0, 6), [SHARD]);
+    assert_eq!(stale(8, 1), [SHARD], "the shard has been idle since its omitted block");
 }
 
 #[test]
