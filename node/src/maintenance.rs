@@ -3,23 +3,23 @@
 //! The functions here take the home of a stopped node and fail with [`NodeError::Locked`] if it is running. A running node
 //! offers the same operations, except restoring, on its admin socket.
 
-mod abandoned;
 mod blocks;
 mod create;
 mod cut;
 mod destination;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod marks;
 mod restore;
 mod stats;
 #[cfg(test)]
 mod tests;
 mod verify;
 
-pub(crate) use abandoned::{is_marked_abandoned, mark_abandoned};
 pub use blocks::{BlocksReport, read_blocks, write_blocks};
 pub use create::{SnapshotGroup, SnapshotReport, create_snapshot, spool_snapshot};
 pub use destination::{begin_snapshot_file, require_room_beside};
+pub(crate) use marks::{is_marked_abandoned, mark_abandoned, mark_unhosted};
 pub(crate) use restore::{Parts, install};
 pub use restore::{open_snapshot, restore_snapshot, restore_snapshot_from, verify_snapshot, visit_snapshot};
 pub use stats::{GroupStats, Stats, stats};

@@ -24,7 +24,7 @@ use crate::ingress::client_signatures::{self, ClientVerifier};
 use crate::ingress::inbound::{self, PeerVerifier};
 use crate::ingress::signatures::Signatures;
 use crate::keys::{Access, PasswordSource};
-use crate::maintenance::Ledgers;
+use crate::maintenance::{Ledgers, mark_unhosted};
 use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
@@ -125,6 +125,9 @@ fn start_and_serve(
             storage.ledger(*group).entry(&Record::Handoff(id).key()).is_some()
         })
     }));
+    for group in storage.ledger_db().groups()? {
+        mark_unhosted(storage.ledger_db().dir(), group, !hosted.contains(&group));
+    }
     let (config, genesis, topology) = (&config, &genesis, Topology::new(directory, hosted));
     let node = Starting { home, config, genesis, topology, keys: &keys, validator_keys, signals }
         .start(lock, storage)?;

@@ -3,9 +3,10 @@
 mod service;
 
 use crate::command::{Said, finish, run, text, witan};
-use crate::network::{DEADLINE, Testnet, binary, tell_story};
+use crate::network::{DEADLINE, Testnet, binary, in_two_groups, tell_story};
 use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
+use crate::wait::{require_eq, until};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -70,6 +71,32 @@ fn verification_names_damage_and_its_repair() {
         let damage = verify(&home).await.json_after(1)["damage"].take();
         assert!(damage[0]["what"].as_str().unwrap().contains(text(&largest)), "{damage}");
         assert!(damage[0]["repair"].as_str().unwrap().contains("witan snapshot restore"), "{damage}");
+    });
+}
+
+#[test]
+fn a_stopped_nodes_snapshot_omits_a_shard_that_it_no_longer_hosts() {
+    in_two_groups(EngineKind::Raft, &[0, 1, 2, 3], async |testnet| {
+        testnet.run(&["chain", "upgrade", "--json"]).await.json();
+        for (members, hosted) in [("n0,n1,n2", 2), ("n0,n1,n2,n3", 3)] {
+            testnet.run(&["chain", "set-members", "--group", "2", members, "--json"]).await.json();
+            // A node joins a shard while it runs, but leaves one only at a restart.
+            if hosted == 2 {
+                testnet.settled().await;
+                testnet.network.stop("n3").await.unwrap();
+                testnet.network.start("n3").unwrap();
+            }
+            until("n3 hosts its groups", async || {
+                require_eq(testnet.client("n3").status().await?.groups.len(), hosted)
+            })
+            .await;
+            testnet.settled().await;
+            testnet.network.stop("n3").await.unwrap();
+            let created = create(&home(testnet, "n3"), &testnet.path("snapshot")).await;
+            assert_eq!(created["groups"].as_array().unwrap().len(), hosted, "{created}");
+            testnet.network.start("n3").unwrap();
+            testnet.settled().await;
+        }
     });
 }
 

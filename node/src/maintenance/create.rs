@@ -63,13 +63,13 @@ impl SnapshotGroup {
     }
 }
 
-/// Writes a snapshot of all groups of a stopped node to `out`, replacing an earlier snapshot there.
+/// Writes a snapshot of the groups that a stopped node hosts to `out`, replacing an earlier snapshot there.
 ///
 /// # Errors
 /// [`NodeError::Locked`] if the node is running, or if its ledger is unusable or `out` cannot be written.
 pub fn create_snapshot(home: &Home, out: &Path, report: Report<'_>) -> Result<SnapshotReport, NodeError> {
     let (ledgers, _lock) = Ledgers::open(home)?;
-    ledgers.create_snapshot(&ledgers.db.groups()?, out, report)
+    ledgers.create_snapshot(&ledgers.last_hosted()?, out, report)
 }
 
 /// Writes a snapshot of a stopped node to an unnamed temporary file: in `scratch` if that is usable and has more room, and
@@ -83,7 +83,7 @@ pub fn spool_snapshot(
     report: Report<'_>,
 ) -> Result<(SnapshotReport, File), NodeError> {
     let (ledgers, _lock) = Ledgers::open(home)?;
-    ledgers.spool_snapshot(&ledgers.db.groups()?, scratch, report)
+    ledgers.spool_snapshot(&ledgers.last_hosted()?, scratch, report)
 }
 
 /// Appends the groups of a snapshot.

@@ -6,7 +6,7 @@ pub(crate) use admission::{Admission, RootReach};
 
 use super::groups;
 use crate::config::Follow;
-use crate::maintenance::mark_abandoned;
+use crate::maintenance::{mark_abandoned, mark_unhosted};
 use crate::topology::{Live, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -121,6 +121,7 @@ impl Adopter {
         self.subscribe();
         for group in joined {
             self.claimed.insert(group);
+            mark_unhosted(&self.ledger, group, false);
             tracing::info!(group = group.0, "this node joins the group, and starts to host it");
             self.run(GroupTask::Host(group));
         }
