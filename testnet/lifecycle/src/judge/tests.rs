@@ -284,6 +284,18 @@ fn only_an_outcome_from_before_the_checkpoint_may_be_retired() {
 }
 
 #[test]
+fn a_state_proof_may_be_retired_only_while_a_node_joins_a_shard() {
+    let during = |kind: &str, until: u64| {
+        let reply = json!({"is": "invalid", "reason": "RETIRED_EPOCH"});
+        let step = json!({"step": {"kind": kind, "detail": "", "beganUs": 0, "endedUs": until * SECOND}});
+        [call("rust", json!({"op": "prove", "key": "a"}), reply), step]
+    };
+    passes(&during("SetMembers", 101), &[]);
+    fails("proofs", "a current", &during("SetMembers", 99), &[]);
+    fails("proofs", "a current", &during("SwapEngine", 101), &[]);
+}
+
+#[test]
 fn a_short_or_aborted_run_does_not_pass() {
     let mut events: Vec<Value> = (0..29).map(commit).collect();
     for gap in ["rust had 29 of 30 commits", "python had 0 of 30 commits", "no DrainShard", "no Kill"] {
