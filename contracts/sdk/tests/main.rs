@@ -1,0 +1,4 @@
+//! The SDK's tests, in one binary.
+
+mod host;
+mod template;
