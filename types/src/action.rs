@@ -29,6 +29,8 @@ pub const LEASES_PROTOCOL: u32 = 5;
 pub const GENERATIONS_PROTOCOL: u32 = 6;
 /// The protocol version that introduced the open budget and the reserve of expiring keys.
 pub const BUDGET_PROTOCOL: u32 = 6;
+/// The protocol version that introduced contracts.
+pub const CONTRACTS_PROTOCOL: u32 = 6;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.

@@ -52,6 +52,7 @@ pub mod block;
 pub mod change;
 pub mod codec;
 pub mod committee;
+pub mod contract;
 pub mod crypto;
 pub mod envelope;
 pub mod generation;

@@ -1,9 +1,10 @@
 //! Transactions: what clients sign.
 
 use crate::account::Account;
-use crate::action::{FIRST_PROTOCOL, LEASES_PROTOCOL};
+use crate::action::{CONTRACTS_PROTOCOL, FIRST_PROTOCOL, LEASES_PROTOCOL};
 use crate::change::Change;
 use crate::codec::{Wire, bounded, bounded_bytes};
+use crate::contract::{self, MAX_CODE_BYTES, MAX_CONTRACT_OPS, MAX_FUEL, MAX_INPUT_BYTES, MAX_METHOD_BYTES};
 use crate::crypto::{Domain, PublicKey, Scheme, SecretKey, Signature, Signed};
 use crate::hash::sha256;
 use crate::ids::{ChainId, TxId};
@@ -15,7 +16,7 @@ use std::fmt;
 pub const MAX_KEY_BYTES: usize = 256;
 /// The most bytes a value may have.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
-/// The most ops in a transaction; it has at least one.
+/// The most ops in a transaction; it has at least one. A contract op counts twice, because it can use two keys.
 pub const MAX_OPS: usize = 128;
 /// The most checks in a transaction.
 pub const MAX_CHECKS: usize = 128;
@@ -207,6 +208,53 @@ pub enum Op {
         /// The highest permitted result.
         max: i128,
     },
+    /// Creates a contract at the [`contract::address`] of the signer and the salt, and runs its `_init`.
+    Deploy {
+        /// Distinguishes the signer's contracts.
+        salt: u64,
+        /// The WebAssembly module.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
+        code: Vec<u8>,
+        /// The account that may upgrade it. Without one, the code is final.
+        admin: Option<Account>,
+        /// The input of `_init`.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
+        input: Vec<u8>,
+        /// The most fuel that it may use.
+        fuel: u64,
+    },
+    /// Replaces a contract's code and admin, and runs the new code's `_migrate`. Only the admin may sign it.
+    Upgrade {
+        /// The contract.
+        contract: Account,
+        /// The WebAssembly module.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
+        code: Vec<u8>,
+        /// The account that may upgrade it. Without one, the code is final.
+        admin: Option<Account>,
+        /// The input of `_migrate`.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
+        input: Vec<u8>,
+        /// The most fuel that it may use.
+        fuel: u64,
+    },
+    /// Runs a method of a contract.
+    Call {
+        /// The contract.
+        contract: Account,
+        /// The method: see [`contract::is_method_name`].
+        #[borsh(deserialize_with = "contract::read_method")]
+        method: String,
+        /// The method's input.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
+        input: Vec<u8>,
+        /// The most fuel that it may use.
+        fuel: u64,
+        /// The amount that moves from the signer to the contract.
+        deposit: u128,
+        /// The amount that moves from the contract to the signer. The method must pay exactly this.
+        withdraw: u128,
+    },
 }
 
 impl Op {
@@ -218,7 +266,7 @@ impl Op {
         }
     }
 
-    /// The key that the op names and writes. Transfers and approvals name none.
+    /// The key that the op names and writes. Transfers, approvals and contract ops name none.
     pub fn written_key(&self) -> Option<&Key> {
         match self {
             Op::Put { key, .. }
@@ -229,6 +277,7 @@ impl Op {
             | Op::Renew { key, .. }
             | Op::AddBounded { key, .. } => Some(key),
             Op::Get { .. } | Op::Transfer { .. } | Op::Approve { .. } => None,
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => None,
         }
     }
 }
@@ -290,6 +339,23 @@ pub enum TransactionError {
     /// A bounded add that no result satisfies.
     #[error("the add to key {0:?} has a min above its max")]
     EmptyBounds(Key),
+    /// More than [`MAX_CONTRACT_OPS`] deploys, upgrades and calls.
+    #[error("the transaction has {0} contract ops, above the limit of {MAX_CONTRACT_OPS}")]
+    TooManyContractOps(usize),
+    /// More than [`MAX_FUEL`] in all ops together.
+    #[error("the transaction declares {0} fuel, above the limit of {MAX_FUEL}")]
+    TooMuchFuel(u64),
+    /// A module above [`MAX_CODE_BYTES`].
+    #[error("the code has {0} bytes, above the limit of {MAX_CODE_BYTES}")]
+    CodeTooLarge(usize),
+    /// An input above [`MAX_INPUT_BYTES`].
+    #[error("an input has {0} bytes, above the limit of {MAX_INPUT_BYTES}")]
+    InputTooLarge(usize),
+    /// A name that no method can have.
+    #[error(
+        "{0:?} is not a method name: use up to {MAX_METHOD_BYTES} letters, digits and _, not starting with _"
+    )]
+    MethodName(String),
 }
 
 impl Transaction {
@@ -338,6 +404,7 @@ impl Transaction {
             Op::Put { .. } | Op::Delete { .. } | Op::Append { .. } | Op::Add { .. } => FIRST_PROTOCOL,
             Op::Transfer { .. } | Op::Get { .. } | Op::Approve { .. } => FIRST_PROTOCOL,
             Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. } => LEASES_PROTOCOL,
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => CONTRACTS_PROTOCOL,
         };
         let of_check = |check: &Check| match check {
             Check::Absent { .. } | Check::Exists { .. } | Check::Value { .. } => FIRST_PROTOCOL,
@@ -368,6 +435,7 @@ impl Transaction {
         if ops == 0 {
             return Err(TransactionError::NoOps);
         }
+        let ops = ops + contract::check_totals(&self.ops)?;
         if ops > MAX_OPS || checks > MAX_CHECKS {
             return Err(TransactionError::TooMany { ops, checks });
         }
@@ -397,6 +465,12 @@ impl Transaction {
             Op::Delete { key } | Op::Add { key, .. } | Op::AddBounded { key, .. } => self.check_write(key),
             Op::Get { key } => usable(key),
             Op::Transfer { .. } | Op::Approve { .. } => Ok(()),
+            Op::Deploy { code, input, .. } | Op::Upgrade { code, input, .. } => {
+                contract::check_code(code).and(contract::check_input(input))
+            }
+            Op::Call { method, input, .. } => {
+                contract::check_method(method).and(contract::check_input(input))
+            }
         }
     }
 

@@ -1,0 +1,59 @@
+//! A contract's keys. They start with `@/`, which no plain op may write, and share the slot of the contract's balance.
+
+use crate::account::Account;
+use crate::transaction::Key;
+
+const DESCRIPTOR: &[u8] = b"@/contract/";
+const CODE: &[u8] = b"@/code/";
+const DATA: &[u8] = b"@/data/";
+const EVENTS: &[u8] = b"@/events/";
+const RESULT: &[u8] = b"@/result/";
+/// The kinds of keys that a lock on the descriptor covers.
+const GUARDED: [&[u8]; 3] = [CODE, DATA, EVENTS];
+
+fn key(kind: &[u8], contract: &Account, rest: &[&[u8]]) -> Key {
+    Key([&[kind, b"{", contract.to_string().as_bytes(), b"}"], rest].concat().concat())
+}
+
+/// The key of a contract's [`Descriptor`](super::Descriptor).
+pub fn descriptor_key(contract: &Account) -> Key {
+    key(DESCRIPTOR, contract, &[])
+}
+
+/// The keys of a contract's module. The second holds what does not fit into one value.
+pub fn code_keys(contract: &Account) -> [Key; 2] {
+    [b"/0", b"/1"].map(|part| key(CODE, contract, &[part]))
+}
+
+/// The state key of a key in a contract's storage. With an empty one, it is the prefix of all.
+pub fn data_key(contract: &Account, name: &[u8]) -> Key {
+    key(DATA, contract, &[b"/", name])
+}
+
+/// The key of the number of a contract's events, a little-endian `u64`.
+pub fn event_count_key(contract: &Account) -> Key {
+    key(EVENTS, contract, &[])
+}
+
+/// The key under which receipts return a contract's [`CallResult`](super::CallResult). It is never stored.
+pub fn result_key(contract: &Account) -> Key {
+    key(RESULT, contract, &[])
+}
+
+/// The inverse of [`result_key`].
+pub fn result_owner(key: &[u8]) -> Option<Account> {
+    str::from_utf8(key.strip_prefix(RESULT)?.strip_prefix(b"{")?.strip_suffix(b"}")?).ok()?.parse().ok()
+}
+
+/// The descriptor that guards a key of a contract's code, storage or event count.
+pub fn descriptor_key_of(key: &Key) -> Option<Key> {
+    let rest = GUARDED.iter().find_map(|kind| key.0.strip_prefix(*kind))?;
+    let end = rest.iter().position(|byte| *byte == b'}')?;
+    Some(Key([DESCRIPTOR, rest.get(..=end)?].concat()))
+}
+
+/// The prefixes of the keys that a descriptor guards; none for any other key.
+pub fn guarded_prefixes(descriptor: &Key) -> impl Iterator<Item = Key> {
+    let tag = descriptor.0.strip_prefix(DESCRIPTOR);
+    tag.into_iter().flat_map(|tag| GUARDED.map(|kind| Key([kind, tag].concat())))
+}
