@@ -2,6 +2,7 @@
 //! and proposes, and never what a block does or whether it is valid.
 
 mod budget;
+mod modules;
 mod sizes;
 #[cfg(test)]
 mod tests;
@@ -9,6 +10,7 @@ mod tests;
 pub use budget::{Budget, Fit, batch_capacity};
 pub use sizes::EntrySizes;
 
+use crate::execute::fuel::TRANSACTION_FUEL;
 use crate::execute::{MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, RECEIPT_BYTES};
 use crate::model::transaction::MAX_READ_BYTES;
 use witan_types::IdentifiedTransaction;
@@ -29,7 +31,7 @@ const LOAD_RATIO: usize = 128;
 /// The factor by which the estimate of a transaction's reads grows when a block had no room for them again.
 const ESCALATION: usize = 4;
 
-/// A transaction's expected use of a block, in bytes.
+/// A transaction's expected use of a block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Cost {
     /// Its encoding.
@@ -38,6 +40,8 @@ pub struct Cost {
     pub(crate) receipt: usize,
     /// Bytes that it loads from state or copies.
     pub(crate) loaded: usize,
+    /// The fuel of its contract ops in this shard, with that for loading their code.
+    pub(crate) fuel: u64,
     /// Whether it sends prepares to other groups.
     pub(crate) is_cross_group: bool,
 }
@@ -45,13 +49,14 @@ pub struct Cost {
 impl Cost {
     /// The cost of a transaction if it reads nothing.
     pub fn minimum(known: &IdentifiedTransaction) -> Cost {
-        Cost { bytes: known.size(), receipt: RECEIPT_BYTES, loaded: 0, is_cross_group: false }
+        Cost { bytes: known.size(), receipt: RECEIPT_BYTES, loaded: 0, fuel: 0, is_cross_group: false }
     }
 
     /// Whether execution, and not size, limits how many such transactions a block holds.
     pub fn is_expensive(&self) -> bool {
         self.receipt > self.bytes.saturating_mul(RECEIPT_RATIO)
             || self.loaded > self.bytes.saturating_mul(LOAD_RATIO)
+            || self.fuel > 0
     }
 
     /// Whether it is in the lowest cost class: a block has room for a thousand such transactions.
@@ -62,7 +67,9 @@ impl Cost {
     /// Its largest share of any budget, where [`BLOCK_WEIGHT`] is all of it.
     pub(crate) fn weight(&self) -> usize {
         let loaded = self.loaded / (LOAD_BUDGET / BLOCK_WEIGHT);
-        self.bytes.saturating_mul(BYTE_WEIGHT).max(self.receipt).max(loaded)
+        let fuel = usize::try_from(self.fuel.saturating_mul(BLOCK_WEIGHT as u64) / TRANSACTION_FUEL)
+            .unwrap_or(usize::MAX);
+        self.bytes.saturating_mul(BYTE_WEIGHT).max(self.receipt).max(loaded).max(fuel)
     }
 
     /// Its cost class, from 0 for the lightest.

@@ -4,14 +4,17 @@
 //! is a struct of references to the tables that it may touch, which `state.rs` hands out.
 
 mod block;
+pub(crate) mod contracts;
 mod epochs;
 pub(crate) mod expiry;
 mod footprint;
+pub(crate) mod fuel;
 mod governance;
 mod group;
 mod moves;
 mod overlay;
 mod pending;
+mod prepared;
 mod runner;
 mod shards;
 mod simulate;
@@ -29,6 +32,7 @@ pub(crate) use footprint::{KeyWrite, PartEvent};
 pub(crate) use overlay::Overlay;
 pub(crate) use pending::RECEIPT_BYTES;
 pub use pending::{Execution, MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, Stopped};
+pub(crate) use prepared::PreparedPart;
 pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part, try_part_under};
 pub(crate) use state::GroupState;
 pub(crate) use two_phase::PREPARE_BYTES;

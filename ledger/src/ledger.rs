@@ -36,6 +36,7 @@ use witan_types::{
     Block, Genesis, GroupId, Hash, Header, Height, IdentifiedTransaction, Key, Outcome, Payload, Scheme,
     Transaction, TxId, merkle_list,
 };
+use witan_wasm::CodeCache;
 
 /// The result of executing a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +65,7 @@ pub struct Ledger<S> {
     unflushed: Unflushed,
     seen: SeenSet,
     state: GroupState,
+    code: CodeCache,
     /// The epoch that operators imposed after the tip. It enters the state with its first block.
     imposed: Option<ImposedEpoch>,
 }
@@ -117,6 +119,7 @@ impl<S: Store> Ledger<S> {
             unflushed,
             seen: SeenSet::default(),
             state: GroupState::first(genesis, group, Scheme::Ed25519),
+            code: CodeCache::default(),
             imposed: None,
         };
         (ledger, commit)
@@ -155,6 +158,7 @@ impl<S: Store> Ledger<S> {
             unflushed,
             seen,
             state,
+            code: CodeCache::default(),
             imposed: None,
         })
     }
@@ -181,8 +185,8 @@ impl<S: Store> Ledger<S> {
         if header.epoch != self.tip.epoch {
             enter_epoch(&mut self.state, &self.tip, self.imposed.take());
         }
-        let Ledger { store, unflushed, seen, state, trees, .. } = self;
-        let view = Latest { store: &*store, unflushed, trees, seen };
+        let Ledger { store, unflushed, seen, state, trees, code, .. } = self;
+        let view = Latest { store: &*store, unflushed, trees, seen, code };
         let is_seen =
             |known: &IdentifiedTransaction| seen.contains(&known.id(), known.transaction.expires_at_ms);
         let execution = execute_block(&view, &block, (&is_seen, check), state);

@@ -14,6 +14,7 @@
 //!   validators sign in the block's seal. The proofs in [`portable`] lead to that seal; `witan-light` verifies them.
 //! - Cross-shard transactions use two-phase commit ([`two_phase`]) with key [`locks`]. Its messages travel in ordered,
 //!   exactly-once channels between groups, which are themselves part of the state.
+//! - [`contracts`] are WebAssembly modules with keys that only they write. `witan-wasm` runs them.
 //! - A [`snapshot`] holds the state at a sealed height, in parts that each verify against the seal.
 //! - The [`Mempool`] holds transactions that wait for a block. It is bounded, local to a node and not replicated.
 //!
@@ -46,6 +47,7 @@
 
 pub mod absence;
 pub mod configuration;
+pub mod contracts;
 pub mod cost;
 pub mod execute;
 pub mod expiry;

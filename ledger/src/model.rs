@@ -3,6 +3,7 @@
 
 pub mod clock;
 pub(crate) mod configuration;
+pub(crate) mod effects;
 pub mod error;
 pub(crate) mod faults;
 pub(crate) mod messages;

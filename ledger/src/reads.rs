@@ -13,11 +13,14 @@ pub use draft::{Draft, Obstacle};
 
 use crate::execute::{GroupState, StateView};
 use crate::ledger::Ledger;
+use crate::model::faults::PlantedFault;
 use crate::model::slots::{SLOTS, slot_of};
 use crate::model::value::Entry;
 use crate::store::Store;
+use crate::tables::locks::{HeldLock, Holder, Mode};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::{Bound, RangeBounds as _};
 use witan_types::{Epoch, GroupId, Height, Key, TxId};
 
 /// The shards from which a node can read.
@@ -75,6 +78,22 @@ impl<'a> ShardState<'a> {
         let (own, other) = (self.state.group().id, source.state.group().id);
         let channels = self.state.channels();
         channels.consumed(other) > source.state.channels().sent(own) && channels.fence(other) >= source.epoch
+    }
+
+    /// The locks in a range. Each key that a prepared contract op writes counts as write-locked, since the lock on its
+    /// descriptor stands for that.
+    fn locks_in(&self, range: (Bound<&Key>, Bound<&Key>)) -> Vec<HeldLock<'a>> {
+        let mut locks: Vec<HeldLock<'a>> = self.state.locks().locks_in(range).collect();
+        let may_reach_contracts =
+            !matches!(range, (Bound::Included(key), Bound::Included(_)) if !key.0.starts_with(b"@/"));
+        if may_reach_contracts && !self.state.group().planted.is(PlantedFault::ReadsIgnoreEffects) {
+            for (id, effects) in self.state.effects().iter() {
+                let holder = Holder { id: *id, attempt: 0 };
+                let lock = |key| HeldLock { key, mode: Mode::Write, holder, taken_at_ms: 0 };
+                locks.extend(effects.keys().filter(|key| range.contains(*key)).map(lock));
+            }
+        }
+        locks
     }
 
     fn is_deciding(&self, id: &TxId) -> bool {

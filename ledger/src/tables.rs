@@ -9,6 +9,7 @@ pub(crate) mod channels;
 pub(crate) mod configuration;
 pub(crate) mod coordinator;
 pub mod directory;
+pub(crate) mod effects;
 pub(crate) mod ended;
 pub(crate) mod epochs;
 pub(crate) mod expiry;

@@ -19,6 +19,7 @@ use witan_ledger::two_phase::Expiry;
 use witan_ledger::two_phase::{Answer, Decision, Message, Refusal};
 use witan_ledger::{Entry, FailureReason, SlotMap, TransactionOutcome, Value, Version};
 use witan_types::codec::encode;
+use witan_types::contract::{CallCause, CallFailure, CallResult, Descriptor, address};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
     Account, Action, BlockId, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, NodeId, PublicKey,
@@ -166,6 +167,34 @@ fn protocol_6() -> Vec<String> {
     ]
 }
 
+fn protocol_6_contracts() -> Vec<String> {
+    let (account, contract) = (Account(PublicKey([1; 32])), Account(PublicKey([2; 32])));
+    let (code, input, fuel) = (|| b"code".to_vec(), || b"in".to_vec(), 50_000);
+    let failure = CallFailure { op: 2, cause: CallCause::Rejected, code: 7 };
+    let answer = Answer::No { refusal: Refusal::CallFailed(failure) };
+    let result =
+        CallResult { fuel_used: 9, output: b"out".to_vec(), first_event: 4, events: vec![b"e".to_vec()] };
+    let causes: Vec<(CallCause, &str)> = CallCause::ALL.iter().take(16).map(|it| (*it, it.name())).collect();
+    vec![
+        line("op-deploy", &Op::Deploy { salt: 5, code: code(), admin: Some(account), input: input(), fuel }),
+        line("op-upgrade", &Op::Upgrade { contract, code: code(), admin: None, input: input(), fuel }),
+        line(
+            "op-call",
+            &Op::Call { contract, method: "run".into(), input: input(), fuel, deposit: 3, withdraw: 4 },
+        ),
+        line("contract-address", &address(&account, 5)),
+        line(
+            "contract-descriptor",
+            &Descriptor { abi: 1, code_hash: Hash([3; 32]), code_bytes: 4, admin: Some(account) },
+        ),
+        line("call-result", &result),
+        line("call-causes", &causes),
+        line("failure-call-failed", &FailureReason::CallFailed),
+        line("outcome-call-failed", &TransactionOutcome::CallFailed { failure, aborted: true }),
+        line("vote-call-failed", &Message::Vote { id: TxId(Hash([7; 32])), attempt: 2, answer }),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -204,6 +233,7 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         &protocol_4(),
         &protocol_5(),
         &protocol_6(),
+        &protocol_6_contracts(),
     ]
     .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");

@@ -76,6 +76,7 @@ const LEDGER_LAYERS: &[&str] = &[
     "memory_store",
     "absence",
     "configuration",
+    "contracts",
     "expiry",
     "moves",
     "records",

@@ -17,10 +17,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 22] = [
+const ARROWS: [(&str, &[&str]); 24] = [
     ("types", &[]),
     ("consensus", &["types"]),
-    ("ledger", &["types"]),
+    ("contracts/runtime", &["types"]),
+    ("contracts/sdk", &["types"]),
+    ("ledger", &["types", "runtime"]),
     ("replica", &["types", "consensus", "ledger"]),
     ("light", &["types", "ledger"]),
     ("planner", &["types", "ledger", "replica"]),
@@ -70,7 +72,7 @@ const TEST_ARROWS: [(&str, &str); 4] =
     [("cli", "p2p"), ("cli", "replica"), ("cli", "storage"), ("export", "storage")];
 
 /// Crates whose outputs follow from their inputs alone.
-const PURE: [&str; 6] = ["types", "consensus", "ledger", "replica", "light", "planner"];
+const PURE: [&str; 7] = ["types", "consensus", "contracts/runtime", "ledger", "replica", "light", "planner"];
 
 /// What a pure crate may depend on neither itself nor through another crate.
 const WORLDLY: [&str; 3] = ["tokio", "libp2p", "rocksdb"];
@@ -208,7 +210,8 @@ fn every_crate_takes_the_lints_of_the_workspace() {
         let manifest = fs::read_to_string(workspace().join(folder).join("Cargo.toml")).unwrap();
         manifest.contains("[lints]\nworkspace = true\n") || manifest.contains("\nlints.workspace = true\n")
     };
-    let missing = crates().into_keys().filter(|folder| !takes_them(folder));
+    // The SDK needs unsafe code to call the ledger from WebAssembly, and no node runs it natively.
+    let missing = crates().into_keys().filter(|folder| folder != "contracts/sdk" && !takes_them(folder));
     none(
         &missing
             .map(|folder| format!("{folder}/Cargo.toml lacks lints.workspace = true"))

@@ -2,6 +2,7 @@
 
 use super::sizes::{Earlier, loaded_keys, written_key};
 use super::{Cost, EntrySizes, LOAD_BUDGET};
+use crate::execute::fuel::TRANSACTION_FUEL;
 use crate::execute::{MAX_RECEIPT_BYTES, PREPARE_BYTES, RECEIPT_BYTES};
 use crate::ledger::Ledger;
 use crate::model::transaction::Place;
@@ -51,6 +52,7 @@ struct Usage {
     payload: usize,
     receipts: usize,
     loaded: usize,
+    fuel: u64,
     /// The count and the bytes of prepares, by destination.
     prepares: BTreeMap<GroupId, (usize, usize)>,
 }
@@ -61,6 +63,8 @@ impl Usage {
         self.payload += cost.bytes;
         self.receipts += cost.receipt;
         self.loaded += cost.loaded;
+        // A transaction that needs more has the block's fuel to itself.
+        self.fuel += cost.fuel.min(TRANSACTION_FUEL);
     }
 
     fn add_prepares(&mut self, transaction_bytes: usize, participants: &[GroupId]) {
@@ -78,11 +82,12 @@ impl Usage {
             && self.payload <= MAX_CONTENT_BYTES / parts
             && self.receipts <= MAX_RECEIPT_BYTES / parts
             && self.loaded <= LOAD_BUDGET / parts
+            && self.fuel <= TRANSACTION_FUEL / parts as u64
             && self.prepares.values().all(has_room)
     }
 }
 
-/// A block's remaining size, receipt bytes, loaded bytes, and prepares for each other group.
+/// A block's remaining size, receipt bytes, loaded bytes, fuel, and prepares for each other group.
 #[derive(Debug)]
 pub struct Budget<'a, S> {
     ledger: &'a Ledger<S>,
@@ -133,12 +138,12 @@ impl<'a, S: Store> Budget<'a, S> {
         }
         let now = self.sizes.after(self.ledger, known, &self.earlier);
         // What this block has loaded already is free in this block alone.
-        let loaded = stored.loaded.max(now.loaded);
-        *stored = stored.revised(Cost { loaded, is_cross_group: stored.is_cross_group, ..now });
+        let (loaded, fuel) = (stored.loaded.max(now.loaded), stored.fuel.max(now.fuel));
+        *stored = stored.revised(Cost { loaded, fuel, is_cross_group: stored.is_cross_group, ..now });
         let is_last = now.loaded > LAST_LOAD;
         let participants = if stored.is_cross_group { self.participants(known) } else { Vec::new() };
         let mut used = self.used.clone();
-        used.add(Cost { loaded: if is_last { 0 } else { now.loaded }, ..*stored });
+        used.add(Cost { loaded: if is_last { 0 } else { now.loaded }, fuel: now.fuel, ..*stored });
         used.add_prepares(known.size(), &participants);
         if (is_last && self.has_last) || !self.allows(&used, &participants) {
             self.wasted_lookups += lookups;
@@ -146,6 +151,9 @@ impl<'a, S: Store> Budget<'a, S> {
         }
         self.used = used;
         self.note_writes(known);
+        let (_, modules) =
+            self.sizes.modules.fuel(self.ledger, &known.transaction, Some(&self.earlier.modules));
+        self.earlier.modules.extend(modules);
         if is_last {
             self.has_last = true;
             return Fit::Last;
@@ -205,7 +213,8 @@ impl<'a, S: Store> Budget<'a, S> {
             self.note_writes(known);
             self.note_loads(known, &mut loaded);
             is_oversized = used.receipts - self.used.receipts > MAX_RECEIPT_BYTES / 2
-                || used.loaded - self.used.loaded > LOAD_BUDGET / 2;
+                || used.loaded - self.used.loaded > LOAD_BUDGET / 2
+                || used.fuel - self.used.fuel > TRANSACTION_FUEL / 2;
             if is_oversized {
                 break;
             }

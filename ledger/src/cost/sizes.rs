@@ -1,12 +1,14 @@
 //! A bounded cache of entry sizes, and the cost estimates made from it.
 
 use super::Cost;
+use super::modules::Modules;
 use crate::execute::MAX_LOADED_BYTES;
 use crate::ledger::Ledger;
 use crate::model::transaction::{MAX_READ_BYTES, Place, READ_BYTES};
 use crate::model::value::{Entry, ITEM_OVERHEAD, Value, Version};
 use crate::store::Store;
-use witan_types::{Check, IdentifiedTransaction, Key, Lookup, Op, Transaction};
+use std::collections::BTreeSet;
+use witan_types::{Check, Hash, IdentifiedTransaction, Key, Lookup, Op, Transaction};
 
 /// The most keys in each of the cache's two generations.
 const GENERATION_KEYS: usize = 16_384;
@@ -19,6 +21,8 @@ const MAX_BYTES_READ: usize = MAX_LOADED_BYTES;
 const LOOKUP_BYTES: usize = 1024;
 /// The overhead of an entry's encoding: version, type and length.
 const ENTRY_BYTES: usize = size_of::<Version>() + 1 + size_of::<u32>();
+/// The expected size of a contract op's result in its receipt. The estimate grows if a block has no room for it.
+const RESULT_BYTES: usize = 512;
 
 /// The size of an entry in bytes; zero if it is absent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -73,6 +77,8 @@ pub(super) struct Earlier {
     pub(super) written: Lookup<Key, Size>,
     /// Keys that the block has loaded: it pays for each once.
     pub(super) loaded: Lookup<Key, ()>,
+    /// The same for contracts' modules, by hash.
+    pub(super) modules: BTreeSet<Hash>,
 }
 
 /// The sizes of entries that were recently read by transactions, or written and large.
@@ -82,6 +88,7 @@ pub struct EntrySizes {
     older: Lookup<Key, Size>,
     /// Bytes read from the store since the last block.
     bytes_read: usize,
+    pub(super) modules: Modules,
 }
 
 impl EntrySizes {
@@ -89,6 +96,7 @@ impl EntrySizes {
     pub fn observe(&mut self, changes: &[(Key, Option<Entry>)]) {
         self.bytes_read = 0;
         for (key, entry) in changes.iter().filter(|(key, _)| !key.is_reserved()) {
+            self.modules.forget(key);
             let size = Size::of(entry.as_ref());
             if let Some(cached) = self.recent.get_mut(key).or_else(|| self.older.get_mut(key)) {
                 *cached = size;
@@ -155,6 +163,8 @@ impl EntrySizes {
                 break;
             }
         }
+        reads += RESULT_BYTES * ops.iter().filter_map(Op::fuel).count();
+        cost.fuel = self.modules.fuel(ledger, &known.transaction, earlier.map(|it| &it.modules)).0;
         cost.receipt += reads.min(MAX_READ_BYTES);
         // A renewal copies its entry, as a get does.
         for op in ops {

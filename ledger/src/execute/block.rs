@@ -1,5 +1,6 @@
 //! The phases of a block, and the dispatch of its messages and transactions to the protocols.
 
+use super::fuel::{PREPARE_FUEL, RETRY_FUEL};
 use super::pending::{Execution, PendingBlock, Stopped};
 use super::state::GroupState;
 use super::two_phase::Prepare;
@@ -33,14 +34,18 @@ pub(crate) fn execute_block(
     state: &mut GroupState,
 ) -> Execution {
     let mut block = PendingBlock::new(view, header.height, header.time_ms);
+    block.code = view.code_cache();
     state.begin_block(header.height, header.time_ms);
     state.sweeper().sweep(&mut block);
     state.mover(&mut block, view).delete_moved_slots();
     state.two_phase(&mut block).run_early_mutants();
+    block.fuel.start_shared(PREPARE_FUEL);
     receive(state, &mut block, view, &payload.envelopes, check);
     block.leave_room();
+    block.fuel.start_shared(RETRY_FUEL);
     state.two_phase(&mut block).settle_due();
     block.leave_room();
+    block.fuel.start_transactions();
     execute_transactions(state, &mut block, payload, seen);
     state.mover(&mut block, view).advance();
     state.governance().shards().dismiss_drained();
@@ -164,8 +169,9 @@ fn execute_transactions(
         let is_pending = state.coordinator().get(&id).is_some()
             && !state.group().planted.is(PlantedFault::PendingIsUnseen);
         // Voters do not see the transactions of named batches.
-        let is_premature =
-            !state.epochs().has(Rule::Leases) && Rule::Leases.applies_in(transaction.protocol());
+        let is_premature = (!state.epochs().has(Rule::Leases)
+            && Rule::Leases.applies_in(transaction.protocol()))
+            || (!state.epochs().has(Rule::Contracts) && transaction.has_contract_ops());
         if transaction.expires_at_ms < block.now_ms
             || is_premature
             || is_pending

@@ -1,12 +1,13 @@
 //! A block's uncommitted writes, layered over the state before it.
 
 use super::{KeyWrite, StateView};
+use crate::model::transaction::payments;
 use crate::model::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::ops::RangeInclusive;
 use witan_types::transaction::MAX_VALUE_BYTES;
-use witan_types::{Key, Op, Transaction};
+use witan_types::{Account, Key, Op, Transaction};
 
 /// A key as the block sees it.
 #[derive(Debug)]
@@ -110,7 +111,8 @@ impl<'a> Overlay<'a> {
         self.cells.iter().filter(|(_, cell)| cell.dirty).map(|(key, _)| key)
     }
 
-    /// Makes the writes of an op to those keys for which `version_of` gives a version. TTLs count from `now_ms`.
+    /// Makes the writes of an op to those keys for which `version_of` gives a version. TTLs count from `now_ms`. Of a
+    /// contract op it makes only the payments.
     pub(crate) fn write(
         &mut self,
         transaction: &Transaction,
@@ -119,10 +121,9 @@ impl<'a> Overlay<'a> {
         version_of: &impl Fn(&Key) -> Option<Version>,
     ) -> Result<(), FailureReason> {
         match op {
-            Op::Transfer { to, amount } => {
-                let (from, to) = (Key::balance_of(&transaction.signer), Key::balance_of(to));
-                version_of(&from).map_or(Ok(()), |version| self.debit(&from, *amount, version))?;
-                version_of(&to).map_or(Ok(()), |version| self.credit(&to, *amount, version))
+            Op::Transfer { to, amount } => self.transfer((&transaction.signer, to, *amount), version_of),
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
+                payments(&transaction.signer, op).try_for_each(|payment| self.transfer(payment, version_of))
             }
             Op::Put { key, value } => {
                 version_of(key)
@@ -155,6 +156,30 @@ impl<'a> Overlay<'a> {
             Op::Get { .. } => Ok(()),
             // Only the root group executes it, and not here.
             Op::Approve { .. } => Err(FailureReason::ForbiddenKey),
+        }
+    }
+
+    fn transfer(
+        &mut self,
+        (from, to, amount): (&Account, &Account, u128),
+        version_of: &impl Fn(&Key) -> Option<Version>,
+    ) -> Result<(), FailureReason> {
+        let (from, to) = (Key::balance_of(from), Key::balance_of(to));
+        version_of(&from).map_or(Ok(()), |version| self.debit(&from, amount, version))?;
+        version_of(&to).map_or(Ok(()), |version| self.credit(&to, amount, version))
+    }
+
+    /// Makes the writes of a contract op.
+    pub(super) fn write_bytes<'w>(
+        &mut self,
+        writes: impl IntoIterator<Item = &'w (Key, Option<Vec<u8>>)>,
+        version: Version,
+    ) {
+        for (key, bytes) in writes {
+            match bytes {
+                Some(bytes) => self.put(key, Value::Bytes(bytes.clone()), version),
+                None => self.delete(key),
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The block that is executing: its writes and receipts so far, and the room that it has left.
 
 use super::footprint::{Footprint, PartEvent};
+use super::fuel::Fuel;
 use super::overlay::Overlay;
 use super::view::StateView;
 use crate::model::transaction::reads_size;
@@ -8,6 +9,7 @@ use crate::model::value::{Entry, Participant, Parties, Receipt, TransactionOutco
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use witan_types::{GroupId, Hash, Height, Key, Transaction, TxId};
+use witan_wasm::CodeCache;
 
 /// The most bytes that the receipts of one block may take.
 pub const MAX_RECEIPT_BYTES: usize = 1024 * 1024;
@@ -67,6 +69,8 @@ pub(super) struct PendingBlock<'v> {
     /// The block's time; Unix milliseconds.
     pub(super) now_ms: u64,
     pub(super) height: Height,
+    pub(super) fuel: Fuel,
+    pub(super) code: CodeCache,
     /// The number of messages, due steps and transactions that the block has executed.
     index: u32,
     receipt_bytes: usize,
@@ -76,7 +80,8 @@ pub(super) struct PendingBlock<'v> {
 impl<'v> PendingBlock<'v> {
     pub(super) fn new(view: &'v dyn StateView, height: Height, now_ms: u64) -> PendingBlock<'v> {
         let (overlay, result) = (Overlay::new(view), Execution::default());
-        PendingBlock { overlay, now_ms, height, index: 0, receipt_bytes: 0, result }
+        let (fuel, code) = (Fuel::default(), CodeCache::default());
+        PendingBlock { overlay, now_ms, height, fuel, code, index: 0, receipt_bytes: 0, result }
     }
 
     /// The result so far, without the changes.

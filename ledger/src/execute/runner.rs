@@ -1,11 +1,15 @@
 //! Runs a transaction, or one group's part of it, on the block's overlay.
 
+mod calls;
 mod charges;
 mod checks;
+
+pub(super) use calls::Calls;
 
 use super::expiry::Sweeper;
 use super::group::Group;
 use super::pending::{PendingBlock, RECEIPT_BYTES, Stopped};
+use crate::model::effects::Effects;
 use crate::model::faults::{Planted, PlantedFault};
 use crate::model::transaction::{MAX_READ_BYTES, READ_BYTES, is_read_only};
 use crate::model::value::{Entry, FailureReason, Participant, Read, TransactionOutcome, Value, Version};
@@ -18,11 +22,14 @@ use crate::tables::ownership::Ownership;
 use crate::tables::routes::Routes;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use witan_types::contract::{CallFailure, descriptor_key_of};
 use witan_types::{Key, Op, Transaction, TxId};
 
 /// The reason for which a transaction stops early.
+#[derive(Debug)]
 pub(super) enum Stop {
     Failed(FailureReason),
+    CallFailed(CallFailure),
     Deferred,
 }
 
@@ -65,7 +72,9 @@ impl Part<'_> {
             let is_none = planted.is(PlantedFault::AddLockIsNone) && mode.delta().is_some();
             !is_none && !ignores
         };
-        modes.retain(|key, mode| self.contains(ownership, key) && is_locked(mode));
+        let skips =
+            |key: &Key| planted.is(PlantedFault::ReadsSkipDescriptor) && descriptor_key_of(key).is_some();
+        modes.retain(|key, mode| self.contains(ownership, key) && is_locked(mode) && !skips(key));
         Some(modes)
     }
 }
@@ -106,15 +115,23 @@ impl Runner<'_, '_> {
             }
             Some(Outcome::Granted | Outcome::Full) | None => {}
         }
+        if !self.has_fuel_for(transaction, Part::Whole) {
+            return Err(Stopped::Full);
+        }
         match self.run(transaction, Part::Whole, self.block.receipt_room() - RECEIPT_BYTES) {
-            Ok(reads) => {
+            Ok((reads, _)) => {
                 self.block.overlay.keep();
                 Ok(TransactionOutcome::Applied { reads })
             }
             Err(stop) => {
                 self.block.overlay.undo();
-                let Stop::Failed(reason) = stop else { return Err(Stopped::Full) };
-                Ok(self.failure(transaction, reason))
+                match stop {
+                    Stop::Failed(reason) => Ok(self.failure(transaction, reason)),
+                    Stop::CallFailed(failure) => {
+                        Ok(TransactionOutcome::CallFailed { failure, aborted: false })
+                    }
+                    Stop::Deferred => Err(Stopped::Full),
+                }
             }
         }
     }
@@ -192,7 +209,7 @@ impl Runner<'_, '_> {
         transaction: &Transaction,
         part: Part<'_>,
         room: usize,
-    ) -> Result<Vec<Read>, Stop> {
+    ) -> Result<(Vec<Read>, Effects), Stop> {
         // Voters check the form, so only a faulty quorum gets a malformed transaction this far.
         transaction.check_form().map_err(|_| FailureReason::ForbiddenKey)?;
         if self.failing_check(transaction, part).is_some() {
@@ -205,9 +222,11 @@ impl Runner<'_, '_> {
         if !self.expiries.has_room(expiring, self.access.write_rules(), self.epochs.protocol()) {
             return Err(Stop::Failed(FailureReason::Overflow));
         }
-        let reads = self.run_ops(transaction, part, room)?;
-        self.charge_copies(transaction, part, &reads);
-        Ok(reads)
+        self.charge_fuel(transaction, part)?;
+        let mut effects = Effects::default();
+        let reads = self.run_ops(transaction, part, room, Calls::Run(&mut effects))?;
+        self.charge_copies(transaction, part, &reads, &effects);
+        Ok((reads, effects))
     }
 
     /// Runs a part's ops without its checks.
@@ -216,6 +235,7 @@ impl Runner<'_, '_> {
         transaction: &Transaction,
         part: Part<'_>,
         room: usize,
+        mut calls: Calls<'_>,
     ) -> Result<Vec<Read>, Stop> {
         let (ownership, height, index, now_ms) =
             (self.ownership, self.block.height, self.block.index(), self.block.now_ms);
@@ -225,14 +245,19 @@ impl Runner<'_, '_> {
             let version = || Version::new(ownership.map().incarnation(key).max(generation), height, index);
             part.contains(ownership, key).then(version)
         };
-        let (overlay, mut reads) = (&mut self.block.overlay, Reads { list: Vec::new(), bytes: 0, room });
-        for op in &transaction.ops {
+        let mut reads = Reads { list: Vec::new(), bytes: 0, room };
+        for (at, op) in transaction.ops.iter().enumerate() {
+            let overlay = &mut self.block.overlay;
             match op {
                 Op::Get { key } if part.contains(ownership, key) => {
                     reads.charge(key.0.len() + overlay.size(key))?;
                     reads.list.push(Read { key: key.clone(), entry: overlay.copy(key) });
                 }
                 _ => overlay.write(transaction, op, now_ms, &version_of)?,
+            }
+            if let Some(read) = self.apply_call(transaction, (at, op), &mut calls, &version_of)? {
+                reads.charge(read.key.0.len() + read.entry.as_ref().map_or(0, Entry::size))?;
+                reads.list.push(read);
             }
         }
         Ok(reads.list)

@@ -6,14 +6,14 @@ mod tests;
 
 use super::block::execute_transaction;
 use super::pending::{PendingBlock, Stopped};
-use super::runner::{Part, Stop};
+use super::runner::{Calls, Part, Stop};
 use super::state::GroupState;
 use super::two_phase::Prepare;
 use super::view::StateView;
 use crate::model::error::LedgerError;
 use crate::model::messages::two_phase::Refusal;
 use crate::model::records::Record;
-use crate::model::transaction::{MAX_READ_BYTES, Place, groups_of, keys, reads_size};
+use crate::model::transaction::{MAX_READ_BYTES, Place, groups_of, keys, reads_size, returned_key};
 use crate::model::value::{AbortReason, Entry, FailureReason, Read, TransactionOutcome, Value};
 use crate::store::Store;
 use crate::tables::coordinator::CoordinatorRecord;
@@ -24,6 +24,7 @@ use crate::tables::participant::{ParticipantRecord, ParticipantStage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::ControlFlow;
+use witan_types::contract::{CallFailure, descriptor_key_of};
 use witan_types::{
     Genesis, GroupId, Header, Key, Op, Scheme, SignedTransaction, Transaction, TxId, Wire as _,
 };
@@ -50,6 +51,8 @@ pub enum PartOutcome {
     ExpiryTooFar(u64),
     /// It would fail at the check with this index, which is one of several.
     CheckFailed(u8),
+    /// One of its contract ops would fail.
+    CallFailed(CallFailure),
 }
 
 /// The dry run of one part.
@@ -167,8 +170,9 @@ fn try_as_coordinator(
             | TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) },
         ) => PartOutcome::Failed(reason),
         Some(TransactionOutcome::CheckFailed { check, .. }) => PartOutcome::CheckFailed(check),
+        Some(TransactionOutcome::CallFailed { failure, .. }) => PartOutcome::CallFailed(failure),
         // Its part is prepared, so a commit would follow.
-        Some(TransactionOutcome::Aborted { .. }) | None => try_commit(state, block, &signed.transaction),
+        Some(TransactionOutcome::Aborted { .. }) | None => try_commit(state, block, &signed.transaction, id),
     }
 }
 
@@ -184,9 +188,10 @@ fn try_as_participant(
     let prepare =
         Prepare { attempt: 1, since_ms: block.now_ms, transaction: signed.clone(), is_signed: true };
     match state.two_phase(&mut block).prepare(source, id, &prepare) {
-        Ok(_) => try_commit(state, block, &signed.transaction),
+        Ok(_) => try_commit(state, block, &signed.transaction, id),
         Err(Refusal::Failed(reason)) => PartOutcome::Failed(reason),
         Err(Refusal::CheckFailed(check)) => PartOutcome::CheckFailed(check),
+        Err(Refusal::CallFailed(failure)) => PartOutcome::CallFailed(failure),
         Err(Refusal::Conflict) => {
             let key = keys(&signed.transaction).find(|key| state.ownership().owns(key));
             PartOutcome::Deferred(key.map_or(Stopped::Room, |key| Stopped::Lock(key.into_owned())))
@@ -195,10 +200,18 @@ fn try_as_participant(
     }
 }
 
-fn try_commit(state: &mut GroupState, mut block: PendingBlock<'_>, transaction: &Transaction) -> PartOutcome {
-    match state.runner(&mut block).run_ops(transaction, Part::Owned, MAX_READ_BYTES) {
+fn try_commit(
+    state: &mut GroupState,
+    mut block: PendingBlock<'_>,
+    transaction: &Transaction,
+    id: TxId,
+) -> PartOutcome {
+    let effects = state.effects().get(&id).cloned();
+    let calls = Calls::Replay(effects.as_deref());
+    match state.runner(&mut block).run_ops(transaction, Part::Owned, MAX_READ_BYTES, calls) {
         Ok(reads) => PartOutcome::Applied { reads, writes: block.finish().changes },
         Err(Stop::Failed(reason)) => PartOutcome::Failed(reason),
+        Err(Stop::CallFailed(failure)) => PartOutcome::CallFailed(failure),
         Err(Stop::Deferred) => PartOutcome::Deferred(Stopped::Full),
     }
 }
@@ -212,7 +225,7 @@ fn restore(
     transaction: &Transaction,
 ) -> Result<GroupState, LedgerError> {
     let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
-    let wanted: BTreeSet<Key> = keys(transaction).map(std::borrow::Cow::into_owned).collect();
+    let wanted: BTreeSet<Key> = keys(transaction).map(|key| lock_scope(&key)).collect();
     let (mut result, mut next) = (Ok(()), Some(Key(vec![0])));
     while let Some(from) = next.take() {
         store.visit_reserved(&from, &mut |key, entry| {
@@ -235,10 +248,16 @@ fn restore(
     Ok(state)
 }
 
+/// The key by which transactions can conflict on this one: the descriptor for all keys of a contract.
+fn lock_scope(key: &Key) -> Key {
+    descriptor_key_of(key).unwrap_or_else(|| key.clone())
+}
+
 /// Whether a record may matter. An unreadable one does, so that restoring it reports the error.
 fn concerns(record: Record, entry: &Entry, id: TxId, wanted: &BTreeSet<Key>) -> bool {
     let Value::Record(bytes) = &entry.value else { return false };
-    let shares = |other: &SignedTransaction| keys(&other.transaction).any(|key| wanted.contains(&*key));
+    let shares =
+        |other: &SignedTransaction| keys(&other.transaction).any(|key| wanted.contains(&lock_scope(&key)));
     match record {
         Record::Coordinator(other) if other != id => {
             CoordinatorRecord::decode(bytes).map_or(true, |known| shares(&known.transaction))
@@ -247,7 +266,7 @@ fn concerns(record: Record, entry: &Entry, id: TxId, wanted: &BTreeSet<Key>) -> 
             ParticipantStage::Prepared { transaction, .. } => shares(transaction),
             ParticipantStage::Refused | ParticipantStage::Decided { .. } => false,
         }),
-        Record::Ended(_) => false,
+        Record::Ended(_) | Record::Effects(_) => false,
         _ => true,
     }
 }
@@ -297,6 +316,9 @@ pub fn put_together(
         Some(PartOutcome::CheckFailed(check)) => {
             return Simulated::Ends(TransactionOutcome::CheckFailed { check, aborted: false });
         }
+        Some(PartOutcome::CallFailed(failure)) => {
+            return Simulated::Ends(TransactionOutcome::CallFailed { failure, aborted: false });
+        }
         Some(PartOutcome::Deferred(stopped)) => return Simulated::Waits(coordinator, stopped),
         Some(PartOutcome::Repeated) => return Simulated::Repeated,
         Some(PartOutcome::Expired) => return Simulated::Expired,
@@ -308,6 +330,9 @@ pub fn put_together(
         PartOutcome::Failed(reason) => Some(abort(*reason)),
         &PartOutcome::CheckFailed(check) => {
             Some(Simulated::Ends(TransactionOutcome::CheckFailed { check, aborted: true }))
+        }
+        &PartOutcome::CallFailed(failure) => {
+            Some(Simulated::Ends(TransactionOutcome::CallFailed { failure, aborted: true }))
         }
         _ => None,
     };
@@ -328,9 +353,6 @@ pub fn put_together(
     }
     let mut reads: BTreeMap<GroupId, _> =
         reads.into_iter().map(|(group, reads)| (group, reads.into_iter())).collect();
-    let read = |op: &Op| match op {
-        Op::Get { key } => reads.get_mut(&owner(key))?.next(),
-        _ => None,
-    };
+    let read = |op: &Op| reads.get_mut(&owner(&*returned_key(transaction, op)?))?.next();
     Simulated::Ends(TransactionOutcome::Applied { reads: transaction.ops.iter().filter_map(read).collect() })
 }

@@ -20,6 +20,7 @@ use crate::tables::configuration::ActiveConfiguration;
 use crate::tables::coordinator::CoordinatorTable;
 use crate::tables::directory::Directory;
 use crate::tables::directory::registry::Registry;
+use crate::tables::effects::EffectsTable;
 use crate::tables::epochs::Epochs;
 use crate::tables::expiry::ExpiryIndex;
 use crate::tables::locks::LockTable;
@@ -48,6 +49,7 @@ pub(crate) struct GroupState {
     locks: LockTable,
     coordinator: CoordinatorTable,
     participant: ParticipantTable,
+    effects: EffectsTable,
 }
 
 impl GroupState {
@@ -69,6 +71,7 @@ impl GroupState {
             locks: LockTable::new(prepare_timeout_ms),
             coordinator: CoordinatorTable::default(),
             participant: ParticipantTable::default(),
+            effects: EffectsTable::default(),
         }
     }
 
@@ -86,8 +89,10 @@ impl GroupState {
     #[cfg(any(test, feature = "planted-faults"))]
     pub(crate) fn plant(&mut self, fault: PlantedFault) {
         self.group.planted = Planted::one(fault);
-        if fault == PlantedFault::RestartRefillsBudget {
-            self.access.refill_budget();
+        match fault {
+            PlantedFault::RestartRefillsBudget => self.access.refill_budget(),
+            PlantedFault::RestartLosesEffects => self.effects.lose_writes(),
+            _ => {}
         }
     }
 
@@ -144,6 +149,10 @@ impl GroupState {
         &self.participant
     }
 
+    pub(crate) fn effects(&self) -> &EffectsTable {
+        &self.effects
+    }
+
     /// Whether execution ignores an envelope, because a later epoch of its source has been heard.
     pub(crate) fn is_fenced(&self, envelope: &Envelope) -> bool {
         self.channels.is_fenced(envelope) && !self.group.planted.is(PlantedFault::NoEpochFence)
@@ -188,6 +197,7 @@ impl GroupState {
             runner: Runner { block, locks, access, moves, group, epochs, ownership, expiries },
             coordinator: &mut self.coordinator,
             participant: &mut self.participant,
+            effects: &mut self.effects,
             routes: &mut self.routes,
             channels: &mut self.channels,
             group,

@@ -10,15 +10,18 @@ pub(crate) use coordinator::PREPARE_BYTES;
 pub(super) use participant::Prepare;
 
 use super::group::Group;
-use super::runner::{Part, Runner, Stop};
+use super::runner::{Calls, Part, Runner, Stop};
+use crate::model::effects::Effects;
 use crate::model::faults::PlantedFault;
 use crate::model::transaction::MAX_READ_BYTES;
 use crate::model::value::{FailureReason, Read};
 use crate::tables::channels::Channels;
 use crate::tables::coordinator::CoordinatorTable;
+use crate::tables::effects::EffectsTable;
 use crate::tables::locks::{Holder, Outcome, Request};
 use crate::tables::participant::ParticipantTable;
 use crate::tables::routes::Routes;
+use witan_types::contract::CallFailure;
 use witan_types::genesis::Parameters;
 use witan_types::{Key, Transaction, TxId};
 
@@ -30,12 +33,15 @@ enum LockFailure {
     Full,
     /// The transaction fails here.
     Failed(FailureReason),
+    /// One of its contract ops fails here.
+    CallFailed(CallFailure),
 }
 
 pub(super) struct TwoPhase<'a, 'v> {
     pub(super) runner: Runner<'a, 'v>,
     pub(super) coordinator: &'a mut CoordinatorTable,
     pub(super) participant: &'a mut ParticipantTable,
+    pub(super) effects: &'a mut EffectsTable,
     pub(super) routes: &'a mut Routes,
     pub(super) channels: &'a mut Channels,
     pub(super) group: &'a Group,
@@ -55,7 +61,14 @@ impl TwoPhase<'_, '_> {
         }
     }
 
-    /// Locks this group's part of a transaction, and returns its reads from a trial run. After a failure it holds no lock.
+    /// Whether the block has the fuel to prepare this group's part, and the group the room for its effects.
+    fn has_room_for_calls(&mut self, transaction: &Transaction) -> bool {
+        !transaction.has_contract_ops()
+            || (!self.effects.is_full() && self.runner.has_fuel_for(transaction, Part::Owned))
+    }
+
+    /// Locks this group's part of a transaction, and returns its reads from a trial run, whose contracts' effects it keeps.
+    /// After a failure it holds no lock.
     fn lock_part(
         &mut self,
         transaction: &Transaction,
@@ -87,13 +100,22 @@ impl TwoPhase<'_, '_> {
         }
         let tried = self.runner.run(transaction, Part::Owned, MAX_READ_BYTES);
         self.runner.block.overlay.undo();
-        tried.map_err(|stop| {
+        let (reads, effects) = tried.map_err(|stop| {
             self.runner.locks.release(&holder);
             match stop {
                 Stop::Failed(reason) => LockFailure::Failed(reason),
+                Stop::CallFailed(failure) => LockFailure::CallFailed(failure),
                 Stop::Deferred => LockFailure::Full,
             }
-        })
+        })?;
+        self.effects.put(holder.id, effects);
+        Ok(reads)
+    }
+
+    /// Releases an attempt's locks, and drops its effects.
+    fn release(&mut self, holder: &Holder) {
+        self.runner.locks.release(holder);
+        self.effects.remove(&holder.id);
     }
 
     /// Applies a locked part. Since its trial run, its keys have changed only by compatible adds.
@@ -101,19 +123,18 @@ impl TwoPhase<'_, '_> {
     /// # Panics
     /// If it fails, which the locks must prevent.
     fn apply_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<Read> {
-        match self.runner.run_ops(transaction, Part::Attempt(self.routes, id), MAX_READ_BYTES) {
-            Ok(reads) => reads,
-            Err(Stop::Failed(reason)) => {
-                panic!("a prepared transaction failed during its commit: {reason:?}")
-            }
-            Err(Stop::Deferred) => panic!("a prepared transaction ran out of capacity during its commit"),
-        }
+        let calls = match self.group.planted.is(PlantedFault::CommitRerunsContract) {
+            true => Calls::Run(&mut Effects::default()),
+            false => Calls::Replay(self.effects.get(&id).map(AsRef::as_ref)),
+        };
+        let applied = self.runner.run_ops(transaction, Part::Attempt(self.routes, id), MAX_READ_BYTES, calls);
+        applied.unwrap_or_else(|stop| panic!("a prepared transaction failed during its commit: {stop:?}"))
     }
 
     /// Releases an attempt's locks, but claims the keys. If each attempt queued behind the newcomers, a transaction that spans
     /// many groups would conflict in one of them every time.
     fn yield_locks(&mut self, transaction: &Transaction, holder: Holder, since_ms: u64) {
-        self.runner.locks.release(&holder);
+        self.release(&holder);
         if self.group.planted.is(PlantedFault::NoClaims) {
             return;
         }

@@ -4,6 +4,7 @@ use crate::model::slots::SlotSet;
 use crate::model::value::Entry;
 use std::ops::ControlFlow;
 use witan_types::{Hash, Key};
+use witan_wasm::CodeCache;
 
 /// The state before a block, as execution reads it.
 pub trait StateView {
@@ -11,7 +12,7 @@ pub trait StateView {
     fn entry(&self, key: &Key) -> Option<Entry>;
 }
 
-/// What slot moves read of the ledger before a block.
+/// What a block needs of the ledger besides single entries.
 pub(crate) trait LedgerView: StateView {
     /// Calls `visit` for every key from `from` on with the size of its entry, in ascending order, until it breaks.
     fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>);
@@ -19,4 +20,8 @@ pub(crate) trait LedgerView: StateView {
     fn digest(&self, slots: &SlotSet) -> Hash;
     /// The latest expiry of an executed transaction. Nodes agree on it only if it has not passed.
     fn latest_expiry_ms(&self) -> u64;
+    /// The contracts that earlier blocks have compiled.
+    fn code_cache(&self) -> CodeCache {
+        CodeCache::default()
+    }
 }

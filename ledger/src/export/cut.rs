@@ -4,7 +4,8 @@
 //! A transaction can then still be committed at its coordinator and only prepared at a participant. The decision is in the
 //! coordinator's outbox, and the cut applies the participant's part as that shard will.
 
-use crate::execute::{Overlay, StateView};
+use crate::execute::{Overlay, PreparedPart, StateView};
+use crate::model::effects::Effects;
 use crate::model::messages::Message;
 use crate::model::messages::two_phase::{Decision, Route};
 use crate::model::records::Record;
@@ -64,6 +65,7 @@ pub struct Survey {
     /// By participant: the coordinator, the attempt and the transaction.
     prepared: BTreeMap<(GroupId, TxId), (GroupId, u64, Transaction)>,
     routes: BTreeMap<(GroupId, TxId), Route>,
+    effects: BTreeMap<(GroupId, TxId), Arc<Effects>>,
 }
 
 impl Survey {
@@ -130,6 +132,9 @@ impl Survey {
                 }
             }
             Record::Route(id) => self.routes.extend(Route::decode(bytes).map(|route| ((group, id), route))),
+            Record::Effects(id) => {
+                self.effects.extend(Effects::decode(bytes).map(|it| ((group, id), it.into())))
+            }
             Record::Transfer(_) => {
                 if let Ok(Transfer { plan, role: Role::Sending(_) }) = Transfer::decode(bytes) {
                     self.sending.extend(plan.slots.iter().map(|slot| (slot, group)));
@@ -161,15 +166,17 @@ impl Survey {
             if !self.commits.contains(&(coordinator, group, id, attempt)) {
                 continue;
             }
-            let (route, transaction) = (self.routes.get(&(group, id)), Arc::new(transaction));
+            let (route, effects) = (self.routes.get(&(group, id)), self.effects.get(&(group, id)));
+            let part = Arc::new(PreparedPart { transaction, effects: effects.cloned().unwrap_or_default() });
             let owner =
                 |key: &Key| route.map_or(Some(directory.first_slots().owner(key)), |it| it.owner(key));
-            let own: BTreeSet<Key> = keys(&transaction)
+            let own: BTreeSet<Key> = keys(&part.transaction)
                 .map(|key| Key::clone(&key))
                 .filter(|key| owner(key) == Some(group))
+                .chain(part.effects.keys().cloned())
                 .collect();
             for key in own {
-                cut.parts.entry(group).or_default().entry(key).or_default().push(Arc::clone(&transaction));
+                cut.parts.entry(group).or_default().entry(key).or_default().push(Arc::clone(&part));
             }
             cut.completed.insert(id);
         }
@@ -221,7 +228,7 @@ pub struct Cut {
     /// The shard whose copy counts, by slot.
     owners: Vec<GroupId>,
     /// The keys not yet seen that committed transactions are still to change. Their locks make the order irrelevant.
-    parts: BTreeMap<GroupId, BTreeMap<Key, Vec<Arc<Transaction>>>>,
+    parts: BTreeMap<GroupId, BTreeMap<Key, Vec<Arc<PreparedPart>>>>,
     completed: BTreeSet<TxId>,
 }
 
@@ -253,7 +260,7 @@ impl Cut {
             return Ok(None);
         }
         match self.parts.get_mut(&group).and_then(|parts| parts.remove(&key)) {
-            Some(transactions) => complete(key, Some(entry), &transactions),
+            Some(parts) => complete(key, Some(entry), &parts),
             None => Ok(Some(Row { key, slot, value: entry.value, version: Some(entry.version) })),
         }
     }
@@ -264,22 +271,16 @@ impl Cut {
     /// If such a transaction fails.
     pub fn new_rows(&mut self, group: GroupId) -> Result<Vec<Row>, CutError> {
         let parts = self.parts.remove(&group).unwrap_or_default().into_iter();
-        parts.filter_map(|(key, transactions)| complete(key, None, &transactions).transpose()).collect()
+        parts.filter_map(|(key, parts)| complete(key, None, &parts).transpose()).collect()
     }
 }
 
-fn complete(
-    key: Key,
-    entry: Option<Entry>,
-    transactions: &[Arc<Transaction>],
-) -> Result<Option<Row>, CutError> {
+fn complete(key: Key, entry: Option<Entry>, parts: &[Arc<PreparedPart>]) -> Result<Option<Row>, CutError> {
     let (before, slot) = (Only(entry), slot_of(&key));
     let mut overlay = Overlay::new(&before);
-    for transaction in transactions {
-        let version_of = |written: &Key| (*written == key).then(Version::default);
+    for part in parts {
         // A TTL starts in a later block, so it has not ended in this cut.
-        let applied =
-            transaction.ops.iter().try_for_each(|op| overlay.write(transaction, op, u64::MAX, &version_of));
+        let applied = part.apply(&mut overlay, (&key, Version::default()), u64::MAX);
         applied.map_err(|_| CutError::Part(key.clone()))?;
     }
     Ok(match overlay.into_changes().pop() {

@@ -9,12 +9,14 @@ use crate::model::value::Entry;
 use crate::store::Store;
 use std::ops::ControlFlow;
 use witan_types::{Hash, Key};
+use witan_wasm::CodeCache;
 
 pub(super) struct Latest<'a, S> {
     pub(super) store: &'a S,
     pub(super) unflushed: &'a Unflushed,
     pub(super) trees: &'a StateTrees,
     pub(super) seen: &'a SeenSet,
+    pub(super) code: &'a CodeCache,
 }
 
 impl<S: Store> StateView for Latest<'_, S> {
@@ -50,5 +52,9 @@ impl<S: Store> LedgerView for Latest<'_, S> {
 
     fn latest_expiry_ms(&self) -> u64 {
         self.seen.latest_expiry_ms
+    }
+
+    fn code_cache(&self) -> CodeCache {
+        self.code.clone()
     }
 }

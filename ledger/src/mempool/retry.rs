@@ -2,8 +2,9 @@
 
 use super::{Mempool, Parked, Turn};
 use crate::cost::Cost;
+use crate::model::transaction::has_reads;
 use std::collections::BTreeMap;
-use witan_types::{Account, Op, TxId};
+use witan_types::{Account, TxId};
 
 /// How long a transaction backs off after its second full block, in milliseconds. Each further one doubles that.
 const FIRST_BACKOFF_MS: u64 = 25;
@@ -68,9 +69,9 @@ impl Mempool {
         let Some(parked) = self.parked_by_obstacle.get(obstacle).filter(|_| most > 0) else { return 0 };
         let described = parked.iter().filter_map(|turn| {
             let known = self.get(&turn.1)?;
-            // A coordinator reserves the largest possible reads for any transaction with a get.
-            let has_gets = known.transaction.ops.iter().any(|op| matches!(op, Op::Get { .. }));
-            Some((*turn, known.transaction.signer, (has_gets, Cost::minimum(known).class())))
+            // A coordinator reserves the largest possible reads for any transaction that has some.
+            let kind = (has_reads(&known.transaction), Cost::minimum(known).class());
+            Some((*turn, known.transaction.signer, kind))
         });
         let by_signer = interleaved(described.collect(), |(_, signer, _)| *signer);
         let by_kind = interleaved(by_signer, |(_, _, kind)| *kind);

@@ -67,6 +67,18 @@ pub enum PlantedFault {
     ReadsIgnoreExpiry,
     /// A scan accepts blocks that are not causally consistent.
     ScansIgnoreCausality,
+    /// A commit runs the contract again, at its own block's time.
+    CommitRerunsContract,
+    /// A transaction reads a contract's keys whatever locks its descriptor has.
+    ReadsSkipDescriptor,
+    /// A call uses more fuel if its contract is not in the cache.
+    CacheHitsCostLess,
+    /// A call withdraws its amount although the contract pays less.
+    WithdrawalWithoutPay,
+    /// Opening a ledger loses the writes of prepared contract ops.
+    RestartLosesEffects,
+    /// A read without locks ignores the writes of prepared contract ops.
+    ReadsIgnoreEffects,
 }
 
 /// The enabled mutant, if any. Without the feature `planted-faults` it is empty, and its checks compile away.

@@ -94,6 +94,9 @@ impl Message {
             }
             Message::Vote { answer: Answer::No { refusal }, .. } => match refusal {
                 Refusal::CheckFailed(_) => Rule::NamedChecks.since(),
+                Refusal::CallFailed(_) | Refusal::Failed(FailureReason::CallFailed) => {
+                    Rule::Contracts.since()
+                }
                 Refusal::Failed(FailureReason::OutOfBounds | FailureReason::KeyAbsent) => {
                     Rule::Leases.since()
                 }

@@ -11,6 +11,7 @@ const OUTGOING: u8 = b'o';
 const SENT: u8 = b's';
 pub(crate) const COORDINATOR: u8 = b'c';
 pub(crate) const PARTICIPANT: u8 = b'p';
+const EFFECTS: u8 = b'e';
 const CLAIM: u8 = b'q';
 // After `SENT`, where a scan for open transactions stops.
 const ENDED: u8 = b't';
@@ -127,6 +128,8 @@ pub enum Record {
     Spares(GroupId),
     /// The token bucket of unlisted signers, while a budget is set.
     OpenBudget,
+    /// The writes and results of a prepared transaction's contract ops.
+    Effects(TxId),
 }
 
 impl Record {
@@ -141,6 +144,7 @@ impl Record {
             Record::Coordinator(id) => of_transaction(COORDINATOR, id),
             Record::Participant(id) => of_transaction(PARTICIPANT, id),
             Record::Ended(height) => [&[0, ENDED][..], &height.to_be_bytes()].concat(),
+            Record::Effects(id) => of_transaction(EFFECTS, id),
             Record::Claim(id) => of_transaction(CLAIM, id),
             Record::Approval(Account(PublicKey(bytes))) => [&[0, APPROVAL][..], bytes].concat(),
             Record::Configuration => vec![0, CONFIGURATION],
@@ -198,6 +202,7 @@ impl Record {
             COORDINATOR => id().map(Record::Coordinator),
             PARTICIPANT => id().map(Record::Participant),
             ENDED => rest.try_into().ok().map(|bytes| Record::Ended(u64::from_be_bytes(bytes))),
+            EFFECTS => id().map(Record::Effects),
             CLAIM => id().map(Record::Claim),
             APPROVAL => rest.try_into().ok().map(|bytes| Record::Approval(Account(PublicKey(bytes)))),
             CONFIGURATION if rest.is_empty() => Some(Record::Configuration),

@@ -5,8 +5,8 @@
 //! [`Action::protocol`](witan_types::Action::protocol).
 
 use witan_types::action::{
-    ACTIONS_PROTOCOL, BUDGET_PROTOCOL, FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL,
-    MOVES_PROTOCOL,
+    ACTIONS_PROTOCOL, BUDGET_PROTOCOL, CONTRACTS_PROTOCOL, FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL,
+    LEASES_PROTOCOL, MOVES_PROTOCOL,
 };
 
 /// A rule that older protocol versions lack.
@@ -30,6 +30,8 @@ pub(crate) enum Rule {
     MeteredReads,
     /// Protected prefixes have a reserve of expiring keys.
     ExpiryReserves,
+    /// Transactions may deploy, upgrade and call contracts.
+    Contracts,
 }
 
 impl Rule {
@@ -42,6 +44,7 @@ impl Rule {
             Rule::Leases | Rule::NamedChecks => LEASES_PROTOCOL,
             Rule::Generations => GENERATIONS_PROTOCOL,
             Rule::OpenBudget | Rule::MeteredReads | Rule::ExpiryReserves => BUDGET_PROTOCOL,
+            Rule::Contracts => CONTRACTS_PROTOCOL,
         }
     }
 

@@ -6,6 +6,7 @@ mod tests;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
 use witan_types::codec::{bounded, bounded_bytes, encode_onto};
+use witan_types::contract::CallFailure;
 use witan_types::genesis::MAX_GROUPS;
 use witan_types::transaction::{MAX_OPS, MAX_VALUE_BYTES};
 use witan_types::{Account, GroupId, Hash, Height, Key, Op, Transaction, TxId, Wire, sha256, sha256_each};
@@ -181,6 +182,8 @@ pub enum FailureReason {
     OutOfBounds,
     /// A renewal of a key that is absent or has expired.
     KeyAbsent,
+    /// A deploy, an upgrade or a call failed. [`TransactionOutcome::CallFailed`] has the details.
+    CallFailed,
 }
 
 impl FailureReason {
@@ -200,6 +203,7 @@ impl FailureReason {
             FailureReason::QuotaExceeded => "QUOTA_EXCEEDED",
             FailureReason::OutOfBounds => "OUT_OF_BOUNDS",
             FailureReason::KeyAbsent => "KEY_ABSENT",
+            FailureReason::CallFailed => "CALL_FAILED",
         }
     }
 }
@@ -240,7 +244,7 @@ pub struct Read {
 pub enum TransactionOutcome {
     /// All of it happened.
     Applied {
-        /// What its gets returned, in order.
+        /// What its gets and contract ops returned, in order.
         #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")]
         reads: Vec<Read>,
     },
@@ -262,6 +266,13 @@ pub enum TransactionOutcome {
         /// Whether it failed at a participant, which makes this an abort.
         aborted: bool,
     },
+    /// A deploy, an upgrade or a call failed, and nothing of the transaction happened.
+    CallFailed {
+        /// The op and the cause.
+        failure: CallFailure,
+        /// Whether it failed at a participant, which makes this an abort.
+        aborted: bool,
+    },
 }
 
 impl TransactionOutcome {
@@ -272,6 +283,7 @@ impl TransactionOutcome {
             TransactionOutcome::Failed { reason } => Some(reason.name()),
             TransactionOutcome::Aborted { reason } => Some(reason.name()),
             TransactionOutcome::CheckFailed { .. } => Some(FailureReason::CheckFailed.name()),
+            TransactionOutcome::CallFailed { .. } => Some(FailureReason::CallFailed.name()),
         }
     }
 
@@ -279,7 +291,9 @@ impl TransactionOutcome {
     pub fn is_abort(&self) -> bool {
         matches!(
             self,
-            TransactionOutcome::Aborted { .. } | TransactionOutcome::CheckFailed { aborted: true, .. }
+            TransactionOutcome::Aborted { .. }
+                | TransactionOutcome::CheckFailed { aborted: true, .. }
+                | TransactionOutcome::CallFailed { aborted: true, .. }
         )
     }
 
@@ -301,7 +315,12 @@ impl TransactionOutcome {
         if let TransactionOutcome::CheckFailed { check, .. } = self { Some(*check) } else { None }
     }
 
-    /// What its gets returned, in order.
+    /// The contract op that failed, if one did.
+    pub fn failed_call(&self) -> Option<CallFailure> {
+        if let TransactionOutcome::CallFailed { failure, .. } = self { Some(*failure) } else { None }
+    }
+
+    /// What its gets and contract ops returned, in order.
     pub(crate) fn reads(&self) -> &[Read] {
         match self {
             TransactionOutcome::Applied { reads } => reads,
@@ -372,7 +391,7 @@ impl Wire for Receipt {
 pub struct Parties {
     /// Who signed it.
     pub signer: Account,
-    /// The distinct recipients of its transfers, without the signer.
+    /// The distinct recipients of its transfers and the contracts that it uses, without the signer.
     pub recipients: BTreeSet<Account>,
 }
 
@@ -382,7 +401,7 @@ impl Parties {
         let signer = transaction.signer;
         let paid = transaction.ops.iter().filter_map(|op| match op {
             Op::Transfer { to, .. } => Some(*to),
-            _ => None,
+            _ => op.contract(&signer),
         });
         Parties { signer, recipients: paid.filter(|to| *to != signer).collect() }
     }

@@ -2,6 +2,7 @@
 
 mod absence;
 mod budget;
+mod contracts;
 mod cuts;
 mod generations;
 mod leases;

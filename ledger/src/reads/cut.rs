@@ -1,11 +1,11 @@
 //! A finished view of some keys: a block of each shard, and the corrections to the entries stored there.
 
-use crate::execute::{KeyWrite, Overlay, StateView};
+use crate::execute::{KeyWrite, Overlay, PreparedPart, StateView};
 use crate::model::value::{Entry, Version};
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 use std::sync::Arc;
-use witan_types::{BlockId, GroupId, Height, Key, Transaction};
+use witan_types::{BlockId, GroupId, Height, Key};
 
 /// The block at which a shard is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -86,7 +86,7 @@ pub(super) struct Patch {
 /// A part, as its participant applied it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Step {
-    transaction: Arc<Transaction>,
+    part: Arc<PreparedPart>,
     version: Version,
     block: CutPoint,
 }
@@ -96,13 +96,13 @@ impl Patch {
         Patch { group, steps: Vec::new(), expected, is_reordered: false }
     }
 
-    pub(super) fn push(&mut self, transaction: &Arc<Transaction>, write: &KeyWrite, block: CutPoint) {
+    pub(super) fn push(&mut self, part: &Arc<PreparedPart>, write: &KeyWrite, block: CutPoint) {
         self.is_reordered |= self.expected.is_some_and(|it| it != write.before);
         self.expected = self.expected.map(|_| write.after);
         // The cut's sum was then never stored. It gets a version that existed only under this part's lock, and so
         // passes no check.
         let version = if self.is_reordered { write.before } else { write.after };
-        self.steps.push(Step { transaction: Arc::clone(transaction), version, block });
+        self.steps.push(Step { part: Arc::clone(part), version, block });
     }
 
     pub(super) fn is_reordered(&self) -> bool {
@@ -146,13 +146,8 @@ impl Patches {
         let Some(patch) = self.keys.get(key) else { return stored };
         let before = Only(stored);
         let mut overlay = Overlay::new(&before);
-        for Step { transaction, version, block } in &patch.steps {
-            let version_of = |written: &Key| (written == key).then_some(*version);
-            transaction
-                .ops
-                .iter()
-                .try_for_each(|op| overlay.write(transaction, op, block.time_ms, &version_of))
-                .ok()?;
+        for Step { part, version, block } in &patch.steps {
+            part.apply(&mut overlay, (key, *version), block.time_ms).ok()?;
         }
         overlay.peek(key)
     }

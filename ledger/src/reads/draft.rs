@@ -2,7 +2,7 @@
 
 use super::cut::{Cut, CutPoint, Patch};
 use super::{ShardState, Shards};
-use crate::execute::{Footprint, PartEvent};
+use crate::execute::{Footprint, PartEvent, PreparedPart};
 use crate::model::faults::{Planted, PlantedFault};
 use crate::model::records::Record;
 use crate::model::slots::SLOTS;
@@ -13,7 +13,8 @@ use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
-use witan_types::{GroupId, Height, Key, Transaction, TxId};
+use witan_types::codec::encoded_length;
+use witan_types::{GroupId, Height, Key, TxId};
 
 /// The maximum size of the keys and transactions that a cut holds.
 const MAX_PATCH_BYTES: usize = 16 * 1024 * 1024;
@@ -40,7 +41,7 @@ pub struct Draft {
     /// The prepared writes that were undecided, by coordinator.
     undecided: BTreeSet<(GroupId, TxId)>,
     /// The prepared writes that were decided, by participant, until it has applied the decision.
-    awaited: BTreeMap<(GroupId, TxId), Arc<Transaction>>,
+    awaited: BTreeMap<(GroupId, TxId), Arc<PreparedPart>>,
     /// The blocks that the stores must hold, so that no later read at this node returns older values.
     needed: BTreeMap<GroupId, Height>,
     is_contended: bool,
@@ -62,7 +63,7 @@ impl Draft {
             let (group, shard) = shards.iter().find(|(_, it)| serves(it)).ok_or(Obstacle::Unserved)?;
             draft.add_shard(*group, shard, true);
             draft.cut.owners.insert(key.clone(), *group);
-            for lock in shard.state.locks().locks_in((Bound::Included(key), Bound::Included(key))) {
+            for lock in shard.locks_in((Bound::Included(key), Bound::Included(key))) {
                 draft.add_lock((*group, shard), &lock, shards)?;
             }
         }
@@ -92,7 +93,7 @@ impl Draft {
         let range =
             (Bound::Included(start), end.map_or(Bound::Unbounded, |end| Bound::Excluded(end.max(start))));
         for (group, shard) in shards {
-            for lock in shard.state.locks().locks_in(range) {
+            for lock in shard.locks_in(range) {
                 draft.add_lock((*group, shard), &lock, shards)?;
                 if shard.state.expiries().has_expired(lock.key, shard.point.time_ms) {
                     draft.add_patch((*group, shard), &lock)?;
@@ -141,8 +142,9 @@ impl Draft {
             return Ok(());
         }
         if let Slot::Vacant(slot) = self.awaited.entry((group, id)) {
-            self.cut.patches.bytes += transaction.size();
-            slot.insert(Arc::new(transaction.transaction.clone()));
+            let effects = shard.state.effects().get(&id).cloned().unwrap_or_default();
+            self.cut.patches.bytes += transaction.size() + encoded_length(&effects.0);
+            slot.insert(Arc::new(PreparedPart { transaction: transaction.transaction.clone(), effects }));
         }
         self.add_patch((group, shard), lock)
     }
@@ -181,11 +183,11 @@ impl Draft {
             CutPoint { height: header.height, block_id: commit.outcome.block_id, time_ms: header.time_ms };
         for event in &footprint.parts {
             let PartEvent::Released { id, writes } = event else { continue };
-            let Some(transaction) = self.awaited.remove(&(group, *id)) else { continue };
+            let Some(part) = self.awaited.remove(&(group, *id)) else { continue };
             self.needed.insert(group, header.height);
             for write in writes {
                 let patch = self.cut.patches.keys.get_mut(&write.key);
-                patch.into_iter().for_each(|patch| patch.push(&transaction, write, point));
+                patch.into_iter().for_each(|patch| patch.push(&part, write, point));
             }
         }
         !self.cut.owners.is_empty() && self.groups.contains(&group) && self.conflicts_with(commit, footprint)

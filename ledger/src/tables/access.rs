@@ -175,7 +175,7 @@ impl Access {
     }
 
     pub(crate) fn check_writes(&self, transaction: &Transaction) -> Result<(), FailureReason> {
-        self.write_rules.forbidden_key(transaction).map_or(Ok(()), |_| Err(FailureReason::ForbiddenKey))
+        if self.write_rules.forbids(transaction) { Err(FailureReason::ForbiddenKey) } else { Ok(()) }
     }
 
     /// At most `limit` signers from `first` on, and the one after them.

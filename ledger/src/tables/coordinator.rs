@@ -1,7 +1,7 @@
 //! The transactions that a group coordinates, each with its stage and the time at which it is next due.
 
 use crate::model::records::{Record, Records};
-use crate::model::transaction::MAX_READ_BYTES;
+use crate::model::transaction::{MAX_READ_BYTES, has_reads};
 use crate::model::value::{AbortReason, MAX_RECORD_BYTES, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUPS;
 use witan_types::transaction::MAX_OPS;
-use witan_types::{GroupId, Height, Op, SignedTransaction, TxId, Wire};
+use witan_types::{GroupId, Height, SignedTransaction, TxId, Wire};
 
 /// The most transactions that a group coordinates at once.
 const MAX_TRANSACTIONS: usize = 4_096;
@@ -207,6 +207,5 @@ fn weight(transaction: &SignedTransaction, read: usize) -> usize {
 
 /// The most that a transaction may read in other groups.
 fn bytes_to_read(transaction: &SignedTransaction) -> usize {
-    let reads = transaction.transaction.ops.iter().any(|op| matches!(op, Op::Get { .. }));
-    if reads { MAX_READ_BYTES } else { 0 }
+    if has_reads(&transaction.transaction) { MAX_READ_BYTES } else { 0 }
 }

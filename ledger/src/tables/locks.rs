@@ -3,6 +3,7 @@
 
 mod bounds;
 mod claim;
+mod contracts;
 mod held;
 mod mode;
 mod request;
@@ -122,6 +123,9 @@ impl LockTable {
         let mut conflict = None;
         for (key, mode) in &request.modes {
             match self.judge_key(request.age(), key, *mode, committed) {
+                Verdict::Free if conflict.is_none() => {
+                    conflict = self.contract_conflict(request.age(), key, *mode)
+                }
                 Verdict::Free => {}
                 Verdict::Met(holder) => {
                     conflict.get_or_insert_with(|| Outcome::Conflict { key: key.clone(), holder });

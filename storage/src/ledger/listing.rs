@@ -32,6 +32,10 @@ impl From<&TransactionOutcome> for Ended {
             TransactionOutcome::CheckFailed { .. } => {
                 Ended::Aborted(AbortReason::Failed(FailureReason::CheckFailed))
             }
+            TransactionOutcome::CallFailed { aborted: false, .. } => Ended::Failed(FailureReason::CallFailed),
+            TransactionOutcome::CallFailed { .. } => {
+                Ended::Aborted(AbortReason::Failed(FailureReason::CallFailed))
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Part, Runner};
 use crate::model::configuration::OpenBudget;
+use crate::model::effects::Effects;
 use crate::model::faults::PlantedFault;
 use crate::model::transaction::{Place, reads_size};
 use crate::model::value::{FailureReason, Read};
@@ -44,12 +45,20 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Charges for the values that a part copies: gets into votes and receipts, and renewals into history.
-    pub(super) fn charge_copies(&mut self, transaction: &Transaction, part: Part<'_>, reads: &[Read]) {
+    /// Charges for the values that a part copies: reads into votes and receipts, and renewals and contracts' writes into
+    /// history.
+    pub(super) fn charge_copies(
+        &mut self,
+        transaction: &Transaction,
+        part: Part<'_>,
+        reads: &[Read],
+        effects: &Effects,
+    ) {
         if self.access.budget_for(transaction).is_none() {
             return;
         }
-        let mut bytes = reads_size(reads);
+        let written = effects.writes().map(|(key, value)| OpenBudget::write_charge(key, value.as_deref()));
+        let mut bytes = reads_size(reads) + written.sum::<usize>();
         for op in &transaction.ops {
             if let Op::Renew { key, .. } = op
                 && part.contains(self.ownership, key)

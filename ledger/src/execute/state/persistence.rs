@@ -30,6 +30,7 @@ impl GroupState {
             locks,
             coordinator,
             participant,
+            effects,
         } = self;
         ownership.flush(&mut records);
         routes.flush(&mut records);
@@ -43,6 +44,7 @@ impl GroupState {
         locks.flush(&mut records);
         coordinator.flush(&mut records);
         participant.flush(&mut records);
+        effects.flush(&mut records);
         records
     }
 
@@ -62,6 +64,7 @@ impl GroupState {
             Record::Participant(id) => return self.restore_participant(id, bytes),
             Record::Ended(height) => self.participant.restore_ended(height, bytes),
             Record::Route(id) => Route::decode(bytes).map(|route| self.routes.restore(id, route)),
+            Record::Effects(id) => self.effects.restore(id, bytes),
             Record::Claim(id) => self.locks.restore_claim(id, bytes),
             Record::Expiry(_) => self.expiries.restore(bytes),
             Record::Incoming(_) | Record::Outgoing(_) | Record::Sent(..) | Record::Fence(_) => {

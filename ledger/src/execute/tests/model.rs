@@ -77,7 +77,12 @@ fn attempt(
                 let sum = balance(state, &to).checked_add(*amount).ok_or(FailureReason::Overflow)?;
                 set(state, &to, Value::Balance(sum), version);
             }
-            Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. } => {
+            Op::PutExpiring { .. }
+            | Op::Renew { .. }
+            | Op::AddBounded { .. }
+            | Op::Deploy { .. }
+            | Op::Upgrade { .. }
+            | Op::Call { .. } => {
                 unreachable!("not in protocol version 1")
             }
             Op::Approve { .. } => return Err(FailureReason::ForbiddenKey),

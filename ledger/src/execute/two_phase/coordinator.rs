@@ -3,10 +3,11 @@
 use super::LockFailure;
 use super::TwoPhase;
 use crate::execute::pending::Stopped;
+use crate::execute::runner::Part;
 use crate::model::faults::PlantedFault;
 use crate::model::messages::Message;
 use crate::model::messages::two_phase::{Answer, Decision, Refusal};
-use crate::model::transaction::{MAX_READ_BYTES, Place, is_read_only, reads_size};
+use crate::model::transaction::{MAX_READ_BYTES, Place, is_read_only, reads_size, returned_key};
 use crate::model::value::{AbortReason, FailureReason, Participant, Read, TransactionOutcome};
 use crate::tables::coordinator::{CoordinatorRecord, CoordinatorStage, Vote};
 use crate::tables::locks::Holder;
@@ -41,10 +42,11 @@ impl TwoPhase<'_, '_> {
         if let Some(group) = self.full_channel(&participants, signed) {
             return self.runner.block.defer(id, Stopped::Group(group));
         }
-        if self.runner.block.is_full() {
+        if self.runner.block.is_full() || !self.runner.has_fuel_for(&signed.transaction, Part::Owned) {
             return self.runner.block.defer(id, Stopped::Full);
         }
-        if !self.coordinator.has_room_to_prepare(&id, signed) {
+        if !self.coordinator.has_room_to_prepare(&id, signed) || !self.has_room_for_calls(&signed.transaction)
+        {
             return self.runner.block.defer(id, Stopped::Room);
         }
         let since_ms = self.runner.locks.claimed_since(&id).unwrap_or(self.now_ms);
@@ -65,6 +67,10 @@ impl TwoPhase<'_, '_> {
             Err(LockFailure::Full) => self.runner.block.defer(id, Stopped::Room),
             Err(LockFailure::Failed(reason)) => {
                 let outcome = self.runner.failure(&signed.transaction, reason);
+                self.runner.receipt(&signed.transaction, id, outcome, Vec::new());
+            }
+            Err(LockFailure::CallFailed(failure)) => {
+                let outcome = TransactionOutcome::CallFailed { failure, aborted: false };
                 self.runner.receipt(&signed.transaction, id, outcome, Vec::new());
             }
         }
@@ -132,6 +138,9 @@ impl TwoPhase<'_, '_> {
             }
             (Some(_), Answer::No { refusal: Refusal::CheckFailed(check) }) => {
                 self.abort(&id, TransactionOutcome::CheckFailed { check, aborted: true });
+            }
+            (Some(_), Answer::No { refusal: Refusal::CallFailed(failure) }) => {
+                self.abort(&id, TransactionOutcome::CallFailed { failure, aborted: true });
             }
             (Some(_), Answer::No { refusal: Refusal::Failed(reason) }) => {
                 self.abort(&id, TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) });
@@ -214,14 +223,14 @@ impl TwoPhase<'_, '_> {
         self.end_transaction(id, TransactionOutcome::Applied { reads }, Decision::Commit);
     }
 
-    /// Merges all groups' reads in the order of the transaction's gets.
+    /// Merges all groups' reads in the order of the transaction's ops.
     fn merge(&self, id: &TxId, transaction: &Transaction, own: Vec<Read>, votes: &[Vote]) -> Vec<Read> {
         let mut of_group: BTreeMap<GroupId, std::vec::IntoIter<Read>> =
             votes.iter().map(|vote| (vote.group, vote.reads.clone().into_iter())).collect();
         of_group.insert(self.group.id, own.into_iter());
-        let read = |op: &Op| match op {
-            Op::Get { key } => of_group.get_mut(&self.routes.owner(id, key)?)?.next(),
-            _ => None,
+        let read = |op: &Op| {
+            let key = returned_key(transaction, op)?;
+            of_group.get_mut(&self.routes.owner(id, &key)?)?.next()
         };
         transaction.ops.iter().filter_map(read).collect()
     }
@@ -268,7 +277,7 @@ impl TwoPhase<'_, '_> {
                 self.yield_locks(&record.transaction.transaction, holder, record.since_ms);
                 Decision::StepBack
             } else {
-                self.runner.locks.release(&holder);
+                self.release(&holder);
                 Decision::Abort
             };
             let refused = refused.map(|refused| refused.by);
@@ -293,7 +302,8 @@ impl TwoPhase<'_, '_> {
             Place::Here | Place::Elsewhere => Vec::new(),
         };
         let has_room = self.coordinator.has_room_to_prepare(&id, signed)
-            && !self.runner.moves.pauses(&signed.transaction, Some(record.since_ms));
+            && !self.runner.moves.pauses(&signed.transaction, Some(record.since_ms))
+            && self.has_room_for_calls(&signed.transaction);
         if self.runner.block.is_full() || !has_room || self.full_channel(&participants, signed).is_some() {
             // If it stayed due, it would force block after block, and delay the others.
             let until_ms = self.next_attempt_ms(&id, record.attempt);
@@ -311,6 +321,9 @@ impl TwoPhase<'_, '_> {
                 let outcome = self.runner.failure(&signed.transaction, reason);
                 self.abort(&id, outcome);
             }
+            Err(LockFailure::CallFailed(failure)) => {
+                self.abort(&id, TransactionOutcome::CallFailed { failure, aborted: false });
+            }
         }
     }
 
@@ -323,7 +336,7 @@ impl TwoPhase<'_, '_> {
     fn end_transaction(&mut self, id: &TxId, outcome: TransactionOutcome, decision: Decision) {
         let Some(record) = self.coordinator.remove(id) else { return };
         let CoordinatorRecord { attempt, participants, transaction, .. } = record;
-        self.runner.locks.release(&Holder { id: *id, attempt });
+        self.release(&Holder { id: *id, attempt });
         self.runner.locks.drop_claim(id);
         self.routes.set(*id, None);
         let participants = participants

@@ -53,7 +53,14 @@ impl TwoPhase<'_, '_> {
                 let own = || self.routes.plan(&prepare.transaction.transaction, self.runner.ownership.map());
                 let route = if is_stale { own() } else { route };
                 self.routes.set(id, route);
-                let writes = self.runner.locks.written_by(&Holder { id, attempt }).cloned().collect();
+                let (holder, effects) = (Holder { id, attempt }, self.effects.get(&id).into_iter());
+                let writes = self
+                    .runner
+                    .locks
+                    .written_by(&holder)
+                    .chain(effects.flat_map(|it| it.keys()))
+                    .cloned()
+                    .collect();
                 self.runner.block.note_part(PartEvent::Prepared { writes });
                 let transaction = prepare.transaction.clone();
                 let (taken_at_ms, since_ms) = (self.now_ms, prepare.since_ms);
@@ -97,7 +104,10 @@ impl TwoPhase<'_, '_> {
         prepare: &Prepare,
     ) -> Result<Answer, Refusal> {
         let Prepare { attempt, since_ms, transaction: signed, .. } = prepare;
-        if self.runner.block.is_full_for_prepares() || !self.has_room_to_prepare(source, signed) {
+        if self.runner.block.is_full_for_prepares()
+            || !self.has_room_to_prepare(source, signed)
+            || !self.has_room_for_calls(&signed.transaction)
+        {
             return Err(Refusal::Full);
         }
         let holder = Holder { id, attempt: *attempt };
@@ -105,6 +115,7 @@ impl TwoPhase<'_, '_> {
             Ok(reads) => reads,
             Err(LockFailure::Conflict(_)) => return Err(Refusal::Conflict),
             Err(LockFailure::Full) => return Err(Refusal::Full),
+            Err(LockFailure::CallFailed(failure)) => return Err(Refusal::CallFailed(failure)),
             Err(LockFailure::Failed(reason)) => {
                 let check = self.runner.failure(&signed.transaction, reason).failed_check();
                 return Err(check.map_or(Refusal::Failed(reason), Refusal::CheckFailed));
@@ -113,7 +124,7 @@ impl TwoPhase<'_, '_> {
         let answer = Answer::Yes { reads };
         let bytes = Message::Vote { id, attempt: *attempt, answer: answer.clone() }.encode().len();
         if !self.channels.has_room_for_bytes(source, bytes) {
-            self.runner.locks.release(&holder);
+            self.release(&holder);
             return Err(Refusal::Full);
         }
         if self.group.planted.is(PlantedFault::ReadLocksReleasedAtVote) {
@@ -171,7 +182,7 @@ impl TwoPhase<'_, '_> {
                 match decision {
                     Decision::StepBack => self.yield_locks(&transaction.transaction, holder, *since_ms),
                     Decision::Commit | Decision::Abort | Decision::GiveUp => {
-                        self.runner.locks.release(&holder);
+                        self.release(&holder);
                     }
                 }
             }

@@ -5,7 +5,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::encoded_length;
-use witan_types::{Op, Signature, Transaction, Wire};
+use witan_types::{Key, Op, Signature, Transaction, Wire};
 
 /// The largest budget, which JSON numbers hold exactly.
 pub(super) const MAX_BYTES_PER_MINUTE: u64 = 1 << 40;
@@ -39,6 +39,11 @@ impl OpenBudget {
         encoded_length(transaction)
             + size_of::<Signature>()
             + transaction.ops.iter().map(of_op).sum::<usize>()
+    }
+
+    /// The charge for a key that a contract writes, which equals that for a put.
+    pub(crate) fn write_charge(key: &Key, value: Option<&[u8]>) -> usize {
+        OP_BYTES + key.0.len() + value.map_or(0, <[u8]>::len)
     }
 
     /// The refill rate, which is also the capacity.

@@ -2,6 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::{bounded, bounded_bytes};
+use witan_types::contract::{code_keys, descriptor_key};
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{Account, Action, Key, Op, Transaction, Wire};
 
@@ -33,6 +34,20 @@ impl WriteRules {
     /// The first key that a transaction writes without permission.
     pub fn forbidden_key<'a>(&self, transaction: &'a Transaction) -> Option<&'a Key> {
         transaction.ops.iter().filter_map(Op::written_key).find(|key| !self.permits(&transaction.signer, key))
+    }
+
+    /// Whether a transaction lacks a grant. A deploy or an upgrade needs one for the contract's code, and a call for its
+    /// descriptor.
+    pub(crate) fn forbids(&self, transaction: &Transaction) -> bool {
+        let lacks_grant = |op: &Op| {
+            op.contract(&transaction.signer).is_some_and(|contract| {
+                let [code, _] = code_keys(&contract);
+                let key = if op.code().is_some() { code } else { descriptor_key(&contract) };
+                !self.permits(&transaction.signer, &key)
+            })
+        };
+        !self.0.is_empty()
+            && (self.forbidden_key(transaction).is_some() || transaction.ops.iter().any(lacks_grant))
     }
 
     /// The longest protected prefix of a key.

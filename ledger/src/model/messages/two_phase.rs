@@ -7,6 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use witan_types::codec::bounded;
+use witan_types::contract::CallFailure;
 use witan_types::transaction::MAX_OPS;
 use witan_types::{GroupId, Key, Transaction, TxId, Wire};
 
@@ -37,6 +38,8 @@ pub enum Refusal {
     Full,
     /// The check with this index fails, and the transaction has several.
     CheckFailed(u8),
+    /// A contract op of its part fails.
+    CallFailed(CallFailure),
 }
 
 /// How the coordinator ends an attempt.

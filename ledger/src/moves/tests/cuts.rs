@@ -56,7 +56,10 @@ fn markers(group: GroupId, entries: &[(Key, Entry)], directory: &Directory) -> V
 }
 
 /// The rows of the cut through one state of each group, and the number of transactions that it completed.
-fn cut(states: &[&Vec<(Key, Entry)>], directory: &Directory) -> Result<(Vec<Row>, usize), CutError> {
+pub(super) fn cut(
+    states: &[&Vec<(Key, Entry)>],
+    directory: &Directory,
+) -> Result<(Vec<Row>, usize), CutError> {
     let (mut survey, groups) = (Survey::default(), || (0..).map(GroupId).zip(states));
     for (group, entries) in groups() {
         survey.add_markers(group, (0..SLOTS).zip(markers(group, entries, directory)));

@@ -11,7 +11,7 @@ use crate::value::{Entry, TransactionOutcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_types::action::MOVES_PROTOCOL;
-use witan_types::genesis::GenesisGroup;
+use witan_types::genesis::{GenesisBalance, GenesisGroup};
 use witan_types::{
     Account, Action, Batch, Change, ChangeKind, EngineKind, Envelope, Epoch, Genesis, GroupId, Key, Op,
     Operators, Payload, QuorumSignatures, Recovery, Scheme, Seal, SecretKey, SignedTransaction,
@@ -47,10 +47,19 @@ fn secret() -> SecretKey {
 
 impl Network {
     pub(super) fn start() -> Network {
+        Network::with_balances(Vec::new())
+    }
+
+    /// A network whose signer has a balance.
+    pub(super) fn funded(balance: u128) -> Network {
+        Network::with_balances(vec![GenesisBalance { account: Account(secret().public()), balance }])
+    }
+
+    fn with_balances(balances: Vec<GenesisBalance>) -> Network {
         let genesis = Genesis {
             groups: GROUPS.map(|id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff)).collect(),
             operators: Operators { accounts: vec![Account(secret().public())], threshold: 1 },
-            balances: Vec::new(),
+            balances,
             ..fixtures::genesis()
         };
         let open = |id| {
@@ -282,6 +291,7 @@ impl Network {
             assert_eq!((before.locks(), before.directory()), (after.locks(), after.directory()));
             assert_eq!((before.expiries(), before.access()), (after.expiries(), after.access()));
             assert_eq!((before.channels(), before.epochs()), (after.channels(), after.epochs()));
+            assert_eq!(before.effects(), after.effects());
             assert_eq!(before.configuration().shards(), after.configuration().shards());
         }
     }

@@ -19,19 +19,19 @@ fn start(mutant: Option<PlantedFault>) -> (Network, [String; 3]) {
     (network, keys)
 }
 
-fn shards(network: &Network) -> Shards<'_> {
+pub(super) fn shards(network: &Network) -> Shards<'_> {
     (1..=3).map(|id| (GroupId(id), ShardState::of(network.ledger(id)))).collect()
 }
 
-fn draft(network: &Network, key: &str) -> Draft {
+pub(super) fn draft(network: &Network, key: &str) -> Draft {
     Draft::of_keys(&[key.into()].into(), &shards(network)).unwrap()
 }
 
-fn conflicts(draft: &mut Draft, executed: &Executed) -> bool {
+pub(super) fn conflicts(draft: &mut Draft, executed: &Executed) -> bool {
     draft.observe(&executed.commit, &executed.footprint)
 }
 
-fn finish(network: &mut Network, draft: Draft) -> Cut {
+pub(super) fn finish(network: &mut Network, draft: Draft) -> Cut {
     (1..=3).for_each(|id| network.flush(id));
     assert!(draft.is_complete(&shards(network)));
     draft.finish(network.now_ms)
@@ -42,7 +42,7 @@ fn add(key: &str, delta: i128) -> Op {
 }
 
 #[track_caller]
-fn holds_except_under(mutant: PlantedFault, holds: impl Fn(Option<PlantedFault>) -> bool) {
+pub(super) fn holds_except_under(mutant: PlantedFault, holds: impl Fn(Option<PlantedFault>) -> bool) {
     assert_eq!((holds(None), holds(Some(mutant))), (true, false));
 }
 

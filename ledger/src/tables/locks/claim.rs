@@ -174,6 +174,11 @@ impl Claims {
         self.by_key.get(key).into_iter().flat_map(BTreeMap::keys).map(|age| age.id)
     }
 
+    /// The claimed keys from `first` on, in ascending order.
+    pub(super) fn keys_from(&self, first: &Key) -> impl Iterator<Item = &Key> {
+        self.by_key.range::<Key, _>(first..).map(|(key, _)| key)
+    }
+
     /// The oldest claimant of `key` that is older than `age` and satisfies the predicate, which is called in order of age.
     pub(super) fn first_older(
         &self,

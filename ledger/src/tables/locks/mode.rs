@@ -1,5 +1,6 @@
 //! Which keys a transaction locks, and in which mode.
 
+use crate::model::transaction::{payments, returned_key};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU128;
@@ -162,6 +163,15 @@ impl Collector {
                 self.of(Key::balance_of(to)).add(Delta::Up(*amount));
             }
             Op::Approve { .. } => {}
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
+                if let Some(descriptor) = returned_key(transaction, op) {
+                    self.of(descriptor.into_owned()).writes = true;
+                }
+                for (from, to, amount) in payments(&transaction.signer, op) {
+                    self.of(Key::balance_of(from)).add(Delta::down(amount));
+                    self.of(Key::balance_of(to)).add(Delta::Up(amount));
+                }
+            }
         }
     }
 }

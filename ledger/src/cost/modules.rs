@@ -1,0 +1,63 @@
+//! A bounded cache of contracts' descriptors, and the estimates of fuel made from it.
+
+use crate::execute::contracts::descriptor_in;
+use crate::ledger::Ledger;
+use crate::store::Store;
+use std::collections::BTreeSet;
+use witan_types::contract::{Descriptor, descriptor_key};
+use witan_types::{Hash, Key, Lookup, Transaction};
+use witan_wasm::load_fuel;
+
+/// The number of descriptors at which the cache starts afresh.
+const MAX_DESCRIPTORS: usize = 16_384;
+
+#[derive(Debug, Default)]
+pub(super) struct Modules(Lookup<Key, Option<Descriptor>>);
+
+impl Modules {
+    /// Forgets a key that a block has changed.
+    pub(super) fn forget(&mut self, key: &Key) {
+        if key.0.starts_with(b"@/") {
+            self.0.remove(key);
+        }
+    }
+
+    /// The fuel that a transaction takes in this shard from a block that has loaded these modules. Also returns the
+    /// modules for which it pays.
+    pub(super) fn fuel<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        transaction: &Transaction,
+        loaded: Option<&BTreeSet<Hash>>,
+    ) -> (u64, Vec<Hash>) {
+        let (mut fuel, mut modules) = (0_u64, Vec::new());
+        for op in &transaction.ops {
+            let key = op.contract(&transaction.signer).map(|contract| descriptor_key(&contract));
+            let Some(key) = key.filter(|key| ledger.state().ownership().owns(key)) else { continue };
+            let load = match (op.code(), self.descriptor(ledger, key)) {
+                (Some(code), _) => load_fuel(code.len()),
+                (None, Some(Descriptor { code_hash, code_bytes, .. }))
+                    if !modules.contains(&code_hash) && !loaded.is_some_and(|it| it.contains(&code_hash)) =>
+                {
+                    modules.push(code_hash);
+                    load_fuel(code_bytes as usize)
+                }
+                (None, _) => 0,
+            };
+            fuel = fuel.saturating_add(op.fuel().unwrap_or(0)).saturating_add(load);
+        }
+        (fuel, modules)
+    }
+
+    fn descriptor<S: Store>(&mut self, ledger: &Ledger<S>, key: Key) -> Option<Descriptor> {
+        if let Some(known) = self.0.get(&key) {
+            return *known;
+        }
+        if self.0.len() >= MAX_DESCRIPTORS {
+            self.0 = Lookup::default();
+        }
+        let descriptor = descriptor_in(ledger.entry(&key).as_ref());
+        self.0.insert(key, descriptor);
+        descriptor
+    }
+}

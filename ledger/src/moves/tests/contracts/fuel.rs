@@ -1,0 +1,76 @@
+//! The fuel of a block: what execution defers, and what a leader selects.
+
+use super::*;
+use crate::Stopped;
+use crate::cost::{Budget, EntrySizes};
+use crate::mempool::{Limits, Mempool, Origin, Wanted};
+use witan_types::{IdentifiedTransaction, Scheme, SecretKey, Transaction};
+
+fn heavy(contract: Account) -> Op {
+    Op::Call { contract, method: "read".into(), input: vec![], fuel: MAX_FUEL, deposit: 0, withdraw: 0 }
+}
+
+fn by_another(tx: SignedTransaction) -> SignedTransaction {
+    let key = SecretKey::from_seed([2; 32]).under(Scheme::StandIn);
+    Transaction { signer: Account(key.public()), ..tx.transaction }.sign(&key)
+}
+
+#[test]
+fn a_block_defers_the_calls_beyond_its_fuel_and_runs_everything_else() {
+    let (mut network, [a, ..]) = start(None);
+    let ops = [heavy(a), heavy(a), heavy(a), put(&network.key(1, "k"), "v"), call(a, "read")];
+    let list = ops.map(|op| network.signed(vec![op]));
+    let executed = network.block(1, list.to_vec());
+    assert_eq!((executed.deferred, executed.commit.receipts.len()), (vec![(list[2].id(), Stopped::Full)], 4));
+}
+
+#[test]
+fn a_block_pays_once_for_each_module_whatever_the_cache_holds() {
+    let (mut network, _) = start(None);
+    let [a, same, b, c] = [0, 0, 1, 2].map(|filler| network.deploy(1, padded(100_000, filler)));
+    for _ in ["warm", "cold"] {
+        let list = [a, a, same, b, c, b].map(|it| network.signed(vec![call(it, "read")]));
+        assert_eq!(network.block(1, list.to_vec()).deferred, [(list[4].id(), Stopped::Full)]);
+        network.restart(None);
+    }
+    let failure = network.outcome_of([a, same, b, c].map(|it| call(it, "read")).into()).failed_call();
+    assert_eq!(failure, Some(CallFailure { op: 3, cause: CallCause::TooMuchCode, code: 0 }));
+}
+
+#[test]
+fn one_signer_gets_only_half_of_the_fuel_for_prepares() {
+    let (mut network, _) = start(None);
+    let [a, b, c] = [0, 1, 2].map(|filler| network.deploy(2, padded(50_000, filler)));
+    let [first, second, third] = [heavy(a), call(b, "read"), call(c, "read")].map(|op| {
+        let key = network.key(1, &format!("{}-", network.now_ms));
+        network.now_ms += 1;
+        network.signed(vec![put(&key, "v"), op])
+    });
+    let list = [first, second, by_another(third)];
+    network.block(1, list.to_vec());
+    network.receive(2);
+    assert_eq!([a, b, c].map(|it| network.ledger(2).is_locked(&descriptor_key(&it))), [true, false, true]);
+    assert!(list.iter().all(|tx| network.finish(tx).reason().is_none()));
+}
+
+#[test]
+fn a_leader_fills_blocks_by_fuel_and_a_flood_delays_no_put_or_small_call() {
+    let (mut network, [a, ..]) = start(None);
+    let (mut sizes, mut mempool) = (EntrySizes::default(), Mempool::new(Limits::default()));
+    let mut list: Vec<_> = (0..10).map(|_| network.signed(vec![heavy(a)])).collect();
+    list.extend(
+        [put(&network.key(1, "k"), "v"), call(a, "read")].map(|op| by_another(network.signed(vec![op]))),
+    );
+    for known in list.iter().cloned().map(IdentifiedTransaction::from) {
+        let cost = sizes.estimate(network.ledger(1), &known).unwrap();
+        mempool.admit(known, Origin::Local, cost).unwrap();
+    }
+    let wanted = Wanted { exclude: &|_| false, expensive: true };
+    let taken = mempool.select(&mut Budget::new(network.ledger(1), &mut sizes), &wanted);
+    list.retain(|tx| taken.iter().any(|it| it.id() == tx.id()));
+    assert_eq!(
+        list.iter().map(|tx| tx.transaction.signer == network.signer()).collect::<Vec<_>>(),
+        [true, true, false, false]
+    );
+    assert!(network.block(1, list).deferred.is_empty());
+}
