@@ -4,7 +4,8 @@ use crate::table::{Cell, Table};
 use std::borrow::Cow;
 use witan_ledger::export::Row;
 use witan_ledger::{Receipt, TransactionOutcome, Value};
-use witan_types::{Account, Check, GroupId, Header, Key, Op, SealedBlock, Transaction, Wire as _};
+use witan_types::contract::{address, descriptor_key};
+use witan_types::{Account, Check, GroupId, Header, Key, Op, SealedBlock, Transaction, Wire as _, sha256};
 
 pub(crate) fn state_table() -> Table {
     Table::new(
@@ -113,7 +114,7 @@ pub(crate) fn push_block(table: &mut Table, SealedBlock { block, seal }: &Sealed
 #[derive(Default)]
 struct Step<'a> {
     kind: &'static str,
-    key: Option<&'a [u8]>,
+    key: Option<Cow<'a, [u8]>>,
     value: Option<Cow<'a, [u8]>>,
     account: Option<String>,
     amount: Option<String>,
@@ -121,7 +122,7 @@ struct Step<'a> {
 
 impl<'a> Step<'a> {
     fn on(kind: &'static str, key: &'a Key) -> Step<'a> {
-        Step { kind, key: Some(&key.0), ..Step::default() }
+        Step { kind, key: Some(key.0.as_slice().into()), ..Step::default() }
     }
 
     fn paying(kind: &'static str, account: &Account, amount: u128) -> Step<'a> {
@@ -146,7 +147,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    fn of_op(op: &'a Op) -> Step<'a> {
+    fn of_op(op: &'a Op, signer: &Account) -> Step<'a> {
         match op {
             Op::Put { key, value } => Step { value: Some(value.into()), ..Step::on("put", key) },
             Op::Delete { key } => Step::on("delete", key),
@@ -166,7 +167,25 @@ impl<'a> Step<'a> {
             Op::Approve { change } => {
                 Step { kind: "approve", value: Some(change.encode().into()), ..Step::default() }
             }
+            Op::Deploy { salt, code, .. } => Step::installing("deploy", &address(signer, *salt), code),
+            Op::Upgrade { contract, code, .. } => Step::installing("upgrade", contract, code),
+            Op::Call { contract, method, input, deposit, withdraw, .. } => Step {
+                kind: "call",
+                key: Some(method.as_bytes().into()),
+                value: Some(input.into()),
+                account: Some(contract.to_string()),
+                amount: Some(format!(
+                    "{}{}",
+                    if deposit < withdraw { "-" } else { "" },
+                    deposit.abs_diff(*withdraw)
+                )),
+            },
         }
+    }
+
+    fn installing(kind: &'static str, contract: &Account, code: &[u8]) -> Step<'a> {
+        let (key, value) = (descriptor_key(contract).0.into(), sha256(&[code]).0.to_vec().into());
+        Step { kind, key: Some(key), value: Some(value), account: Some(contract.to_string()), amount: None }
     }
 
     fn cells(&self) -> [Cell<'_>; 7] {
@@ -174,8 +193,8 @@ impl<'a> Step<'a> {
             (self.value.as_deref(), self.account.as_deref(), self.amount.as_deref());
         [
             self.kind.into(),
-            self.key.into(),
-            text(self.key),
+            self.key.as_deref().into(),
+            text(self.key.as_deref()),
             value.into(),
             text(value),
             account.into(),
@@ -198,7 +217,7 @@ pub(crate) fn push_transaction(
     let numbers =
         [header.group.0.into(), header.height, receipt.index.into(), header.time_ms, receipt.expires_at_ms];
     let checks: Vec<Step<'_>> = transaction.checks.iter().map(Step::of_check).collect();
-    let ops: Vec<Step<'_>> = transaction.ops.iter().map(Step::of_op).collect();
+    let ops: Vec<Step<'_>> = transaction.ops.iter().map(|op| Step::of_op(op, &transaction.signer)).collect();
     table
         .row()
         .cells(&[id.as_str().into()])

@@ -573,10 +573,16 @@ impl From<RpcError> for ErrorView {
 impl From<TransactionError> for RpcError {
     fn from(error: TransactionError) -> RpcError {
         let reason = match &error {
-            TransactionError::TooLarge(_) | TransactionError::ValueTooLarge(_) => Rejection::TooLarge,
+            TransactionError::TooLarge(_)
+            | TransactionError::ValueTooLarge(_)
+            | TransactionError::CodeTooLarge(_)
+            | TransactionError::InputTooLarge(_) => Rejection::TooLarge,
             TransactionError::NobodysAccount(_)
             | TransactionError::Ttl(_)
             | TransactionError::EmptyBounds(_)
+            | TransactionError::TooManyContractOps(_)
+            | TransactionError::TooMuchFuel(_)
+            | TransactionError::MethodName(_)
             | TransactionError::NoOps
             | TransactionError::TooMany { .. }
             | TransactionError::ApproveAlone

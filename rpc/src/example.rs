@@ -43,3 +43,15 @@ pub(crate) fn signed() -> Map<String, Value> {
     let signed = transaction().sign(&SecretKey::from_seed(SEED));
     signed_to_json(&signed, Encoding::Utf8)
 }
+
+/// A contract of the account.
+pub(crate) fn contract() -> Account {
+    witan_types::contract::address(&account(), 1)
+}
+
+/// The JSON form of a call of that contract, without a signature.
+pub(crate) fn unsigned_call() -> Map<String, Value> {
+    let (contract, method) = (contract(), "increment".to_owned());
+    let call = Op::Call { contract, method, input: Vec::new(), fuel: 0, deposit: 0, withdraw: 0 };
+    unsigned_to_json(&Transaction { checks: Vec::new(), ops: vec![call], ..transaction() }, Encoding::Utf8)
+}

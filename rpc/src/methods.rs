@@ -426,6 +426,43 @@ methods! {
     } -> view::AccountView, "account, balance, version, group, height and blockId.",
         {"account": example::account().to_string()};
 
+    /// Returns a contract's code hash, admin and balance.
+    "contract_get" GetContract {
+        /// The contract, witan1...
+        contract "contract": IdText<Account>,
+        /// The block to read at. Default: latest.
+        at "at": Option<At>,
+    } -> view::ContractView, "contract, abi, codeHash, codeBytes, admin, version, balance, events, group, height and blockId.",
+        {"contract": example::contract().to_string()}, costs 2;
+
+    /// Runs a contract's method on the state of one block, without a transaction. The method must not write, pay or
+    /// emit. The node must host the contract's shard, and the answer has no proof: submit a call for a provable one.
+    "contract_query" QueryContract {
+        /// The contract, witan1...
+        contract "contract": IdText<Account>,
+        /// The method.
+        method "method": String,
+        /// Its input, at most 64 KiB. Default: empty.
+        input "input": Option<String>,
+        /// The account that the contract sees as the signer, without authentication. Default: 32 zero bytes.
+        signer "signer": Option<IdText<Account>>,
+        /// The block to read at. Default: latest, with the node's clock as the time.
+        at "at": Option<At>,
+        /// The encoding of the input and output. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> view::QueryView, "output and fuelUsed, or failedCall (cause, code, message); group, height and blockId.",
+        {"contract": example::contract().to_string(), "method": "count"}, costs 10;
+
+    /// Returns the fuel and the withdrawal to declare in each contract op of a transaction. It runs only those ops, and
+    /// ignores their declared fuel and withdrawals, and locks. Any node answers; it measures the contracts that it hosts.
+    "contract_estimate" EstimateContracts {
+        /// chain, signer, salt, expiresAtMs, checks and ops.
+        unsigned "unsigned": Map<String, Value>,
+        /// The encoding of the transaction's keys, values and inputs. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> view::EstimateView, "items: one per contract op, with op, fuel, and fuelUsed and withdraw or failedCall if it ran.",
+        {"unsigned": example::unsigned_call(), "encoding": "utf8"}, costs 10;
+
     /// Lists the shards, and which of the 4,096 slots each owns.
     "shard_list" ListShards {} -> view::ShardList, "items: one per group.",
         {};

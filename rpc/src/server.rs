@@ -38,7 +38,8 @@ mod websocket;
 pub use admin::{AdminBackend, AdminFile, start_admin};
 pub use auth::{Token, TokenError};
 pub use backend::{
-    Backend, BlockSlice, CutNext, CutSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
+    Backend, BlockSlice, ContractQuery, CutNext, CutSlice, FaultWanted, LockNext, LockSlice, ScanNext,
+    ScanRange, ScanSlice,
 };
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};

@@ -118,6 +118,20 @@ subscriptions! {
         group "group": Option<GroupId>,
     } -> view::ConsensusNews, ["view", "leader", "decided", "sealed", "timeout"], "seq, type (the kind of change), and the result of consensus_status.",
         {"group": 1};
+
+    /// Streams a contract's events, each from the block that decided its transaction. Those that different shards decided
+    /// can arrive out of order; sequence orders them.
+    "contract_subscribeEvents" "contract_unsubscribeEvents" SubscribeEvents {
+        /// The contract, witan1...
+        contract "contract": IdText<Account>,
+        /// One group. Default: all groups of the network, which the node must then host.
+        group "group": Option<GroupId>,
+        /// The first block to send, as for chain_subscribeBlocks.
+        since "from": Option<Since>,
+        /// The encoding of the events' data. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> view::EventNews, ["event", "progress"], "seq, type, contract, sequence, data, txId, signer, group, height, blockId and next.",
+        {"contract": example::contract().to_string()};
 }
 
 request! {

@@ -7,6 +7,7 @@ mod admin;
 mod bookmark;
 mod chain;
 mod configuration;
+mod contract;
 mod explain;
 mod fault;
 mod listing;
@@ -27,6 +28,9 @@ pub use chain::{
     BlockPage, BlockTransactions, BlockView, FullTransaction, GenesisView, GroupEngine, SealView, TextId,
 };
 pub use configuration::{ApprovalView, ChangeView, ConfigurationView, TextAccount};
+pub use contract::{
+    CallView, ContractEvent, ContractView, EstimateItem, EstimateView, EventNews, FailedCall, QueryView,
+};
 pub use explain::{ExplainedGroup, Explanation, Finding};
 pub use fault::{
     BadLine, CutDirection, FaultEffect, FaultKind, FaultList, FaultStaged, FaultView, FaultsCleared, Lie,

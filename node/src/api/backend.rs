@@ -1,12 +1,13 @@
 //! The RPC backend.
 //!
 //! [`NodeBackend`] passes each request to one of its parts, which holds only its own dependencies. Each part uses only those
-//! before it: [`Ledgers`], [`Tracker`], [`Submitter`], and then [`Reader`], [`StrictReader`], [`Simulator`], [`Prover`] and
-//! [`Diagnosis`].
+//! before it: [`Ledgers`], [`Tracker`], [`Submitter`], and then [`Reader`], [`StrictReader`], [`Simulator`], [`Contracts`],
+//! [`Prover`] and [`Diagnosis`].
 //!
 //! Reads use the latest flushed state and run on the RPC threads, except expensive ones, which go through [`expensive`].
 //! The event loop is queried only for state that it alone holds, and never waits for a client.
 
+mod contracts;
 mod cuts;
 mod departures;
 mod diagnosis;
@@ -34,6 +35,7 @@ use crate::health::disk::DiskWatch;
 use crate::ingress::client_signatures::ClientVerifier;
 use crate::ingress::signatures::Signatures;
 use crate::runtime::Command;
+use contracts::Contracts;
 use diagnosis::{Diagnosis, LockCache};
 use jsonrpsee::core::async_trait;
 use ledgers::across_moves;
@@ -53,19 +55,20 @@ use witan_p2p::Network;
 use witan_rpc::RpcError;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
 use witan_rpc::server::{
-    Backend, BlockSlice, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom,
-    HistoryOwner, HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
+    Backend, BlockSlice, ContractQuery, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted,
+    HistoryFrom, HistoryOwner, HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
     TransactionSlice, Trial,
 };
 use witan_rpc::view::{
-    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, Explanation,
-    FaultView, GenesisView, Health, KeyShardView, LightBlockView, ManyValues, MembershipView, MempoolView,
-    MoveList, NetInfo, NodeStatus, PeerView, RecoveryAccepted, SealView, ShardView, SignerPage,
-    SimulationView, SlotLoad, SlotView, StateValue, TxStatusView, ValidatorSetView, VersionView,
+    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, EstimateView,
+    Explanation, FaultView, GenesisView, Health, KeyShardView, LightBlockView, ManyValues, MembershipView,
+    MempoolView, MoveList, NetInfo, NodeStatus, PeerView, QueryView, RecoveryAccepted, SealView, ShardView,
+    SignerPage, SimulationView, SlotLoad, SlotView, StateValue, TxStatusView, ValidatorSetView, VersionView,
 };
 use witan_storage::ConsensusLog;
 use witan_types::{
-    Account, EngineKind, Epoch, GroupId, Height, Key, NEWEST_PROTOCOL, SecretKey, SignedTransaction, TxId,
+    Account, EngineKind, Epoch, GroupId, Height, Key, NEWEST_PROTOCOL, SecretKey, SignedTransaction,
+    Transaction, TxId,
 };
 
 /// The handles from which a backend is built, besides its ledgers.
@@ -97,6 +100,7 @@ pub(crate) struct NodeBackend {
     reader: Reader,
     scanner: Scanner,
     simulator: Simulator,
+    contracts: Contracts,
     departures: departures::DepartureCache,
     // For the admin socket, the queries of peers and the background tasks.
     pub(super) network: Network,
@@ -143,6 +147,7 @@ impl NodeBackend {
                 signatures: Arc::clone(&signatures),
                 trials: simulate::trials(),
             },
+            contracts: Contracts { ledgers: Arc::clone(&ledgers), cache: Default::default() },
             diagnosis: Diagnosis {
                 ledgers: Arc::clone(&ledgers),
                 name,
@@ -321,6 +326,16 @@ impl Backend for NodeBackend {
 
     async fn simulate(&self, trial: Trial) -> Result<SimulationView, RpcError> {
         self.ledgers.unless_installing(across_moves(|| self.simulator.simulate_trial(trial.clone())).await)
+    }
+
+    async fn query_contract(&self, query: ContractQuery, at: At) -> Result<QueryView, RpcError> {
+        let run = || self.ledgers.expensive.run(|| self.contracts.query(&query, at));
+        self.ledgers.unless_installing(across_moves(run).await)
+    }
+
+    async fn estimate_contracts(&self, transaction: Transaction) -> Result<EstimateView, RpcError> {
+        let run = || self.ledgers.expensive.run(|| self.contracts.estimate(&transaction));
+        self.ledgers.unless_installing(across_moves(run).await)
     }
 
     async fn history(

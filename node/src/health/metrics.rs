@@ -77,11 +77,8 @@ impl Meter {
                 for receipt in &commit.receipts {
                     match receipt.outcome {
                         TransactionOutcome::Applied { .. } => applied += 1,
-                        TransactionOutcome::Failed { .. }
-                        | TransactionOutcome::CheckFailed { aborted: false, .. } => failed += 1,
-                        TransactionOutcome::Aborted { .. } | TransactionOutcome::CheckFailed { .. } => {
-                            aborted += 1
-                        }
+                        _ if receipt.outcome.is_abort() => aborted += 1,
+                        _ => failed += 1,
                     }
                 }
                 counter!("witan_transactions_applied_total", "group" => group.clone()).increment(applied);

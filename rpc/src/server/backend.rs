@@ -15,7 +15,7 @@ use crate::view::{
 };
 use std::net::IpAddr;
 use std::time::Duration;
-use witan_types::{Account, Epoch, GroupId, Height, Key, SignedTransaction, TxId};
+use witan_types::{Account, Epoch, GroupId, Height, Key, SignedTransaction, Transaction, TxId};
 
 /// Keys from `start` up to but without `end`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -120,6 +120,19 @@ pub struct FaultWanted {
     pub lasts: Option<Duration>,
 }
 
+/// A read-only call of a contract's method, within its bounds.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ContractQuery {
+    /// The contract.
+    pub contract: Account,
+    /// The method.
+    pub method: String,
+    /// Its input.
+    pub input: Vec<u8>,
+    /// The account that the contract sees as the signer.
+    pub signer: Account,
+}
+
 /// The node behind the methods. It gets what a request asks for, decoded and within bounds, and says what it means.
 ///
 /// A group, block or height that is not there is [`RpcError::NotFound`], [`RpcError::NotHosted`], [`RpcError::Pruned`] or
@@ -219,6 +232,23 @@ pub trait Backend: Followed {
         _limit: usize,
     ) -> Result<CutSlice, RpcError> {
         Err(RpcError::Unsupported { what: "consistent scans".into() })
+    }
+
+    /// Runs a contract's method without changing anything.
+    async fn query_contract(
+        &self,
+        _query: ContractQuery,
+        _at: At,
+    ) -> Result<crate::view::QueryView, RpcError> {
+        Err(RpcError::Unsupported { what: "contracts".into() })
+    }
+
+    /// Estimates the contract ops of a well-formed transaction.
+    async fn estimate_contracts(
+        &self,
+        _transaction: Transaction,
+    ) -> Result<crate::view::EstimateView, RpcError> {
+        Err(RpcError::Unsupported { what: "contracts".into() })
     }
 
     /// The unfinished slot moves and the latest finished ones.

@@ -2,7 +2,9 @@
 
 use super::Lineage;
 use crate::error::RpcError;
-use crate::view::{AccountTransaction, HandoffView, Position, ReadPoint, ScanItem, TxStatusView};
+use crate::view::{
+    AccountTransaction, ContractEvent, HandoffView, Position, ReadPoint, ScanItem, TxStatusView,
+};
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 use witan_types::{Account, GroupId, Height, Key, TxId};
@@ -89,6 +91,14 @@ pub trait Followed: Send + Sync + 'static {
         let items =
             items.into_iter().map(|item| ChangedKey { item, previous: None, has_expired: false }).collect();
         Ok(NewsSlice { items, more, at })
+    }
+
+    /// A contract's events in the transactions that one block decided, from a position in that block on.
+    ///
+    /// # Errors
+    /// As [`Followed::decided_for`].
+    fn emitted(&self, _contract: &Account, _from: Position) -> Result<NewsSlice<ContractEvent>, RpcError> {
+        Err(RpcError::Unsupported { what: "contracts".into() })
     }
 
     /// Whether a group was added after genesis.

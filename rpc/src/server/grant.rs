@@ -6,6 +6,7 @@ use crate::error::RpcError;
 use crate::view::TxStatusView;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use witan_types::contract::{code_keys, descriptor_key, result_owner};
 use witan_types::{Key, Op, Transaction};
 
 /// A kind of access.
@@ -121,13 +122,31 @@ impl Grant {
             Op::Approve { .. } => {
                 require(self.prefixes.is_none(), || "an approval needs a token without prefixes".into())
             }
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
+                self.require_contract_op(transaction, op)
+            }
         })
+    }
+
+    /// A contract's result can show any of its state, so its ops are reads of its descriptor.
+    fn require_contract_op(&self, transaction: &Transaction, op: &Op) -> Result<(), RpcError> {
+        self.require_scope(Scope::Read, "a transaction with a contract op")?;
+        let Some(contract) = op.contract(&transaction.signer) else { return Ok(()) };
+        self.require_covered(&descriptor_key(&contract).0)?;
+        match op {
+            Op::Call { deposit: 0, withdraw: 0, .. } => Ok(()),
+            Op::Call { .. } => self.require_covered(&Key::balance_of(&transaction.signer).0),
+            _ => code_keys(&contract).iter().try_for_each(|key| self.require_covered(&key.0)),
+        }
     }
 
     /// For a status that was looked up by its id, and may be another application's.
     pub(super) fn require_status(&self, status: &TxStatusView) -> Result<(), RpcError> {
         let mut reads = status.result.iter().flat_map(|result| &result.reads);
-        require(reads.all(|read| self.scopes.contains(&Scope::Read) && self.covers(read.key.bytes())), || {
+        let covers = |key: &[u8]| {
+            result_owner(key).map_or_else(|| self.covers(key), |it| self.covers(&descriptor_key(&it).0))
+        };
+        require(reads.all(|read| self.scopes.contains(&Scope::Read) && covers(read.key.bytes())), || {
             "the transaction's result has keys that the token may not read".into()
         })
     }

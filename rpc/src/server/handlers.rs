@@ -2,6 +2,7 @@
 
 mod chain;
 mod consistent;
+mod contract;
 mod diagnosis;
 mod faults;
 mod listing;

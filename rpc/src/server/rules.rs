@@ -11,6 +11,7 @@ use crate::parameter::TransactionDetail;
 use crate::server::Trial;
 use crate::{methods, subscriptions};
 use witan_types::Key;
+use witan_types::contract::descriptor_key;
 
 /// A request with an access rule.
 pub(super) trait Rule: Method {
@@ -182,6 +183,35 @@ impl Rule for methods::GetAccount {
     fn check(&self, grant: &Grant) -> Result<(), RpcError> {
         let Self { account, at: _, strict: _ } = self;
         grant.require_read(&Key::balance_of(&account.0).0)
+    }
+}
+
+impl Rule for methods::GetContract {
+    fn check(&self, grant: &Grant) -> Result<(), RpcError> {
+        let Self { contract, at: _ } = self;
+        grant.require_read(&descriptor_key(&contract.0).0)
+    }
+}
+
+impl Rule for methods::QueryContract {
+    fn check(&self, grant: &Grant) -> Result<(), RpcError> {
+        let Self { contract, method: _, input: _, signer: _, at: _, encoding: _ } = self;
+        grant.require_read(&descriptor_key(&contract.0).0)
+    }
+}
+
+/// It reveals only what a submission of the same transaction would.
+impl Rule for methods::EstimateContracts {
+    fn check(&self, grant: &Grant) -> Result<(), RpcError> {
+        let Self { unsigned: _, encoding: _ } = self;
+        grant.require_transaction(&self.transaction()?)
+    }
+}
+
+impl Rule for subscriptions::SubscribeEvents {
+    fn check(&self, grant: &Grant) -> Result<(), RpcError> {
+        let Self { contract, group: _, since: _, encoding: _ } = self;
+        grant.require_read(&descriptor_key(&contract.0).0)
     }
 }
 

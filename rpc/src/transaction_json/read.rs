@@ -19,6 +19,9 @@ const UNSIGNED: [&str; 7] = ["chain", "signer", "salt", "expiresAtMs", "checks",
 /// What an amount looks like.
 const AMOUNT: &str = "an amount, below 2^128, as a decimal string";
 const COUNT: &str = "a whole number from -2^127 to 2^127 - 1 as a decimal string";
+const SALT: &str = "a number below 2^64 as a decimal string";
+const CONTRACT: &str = "a contract's address, witan1...";
+const FUEL: &str = "the fuel limit, a whole number such as contract_estimate returns";
 const TTL: &str = "a whole number of milliseconds";
 
 /// Reads the JSON form of a signed transaction. `path` is the parameter's name, for errors. Its own `encoding` counts more than
@@ -60,7 +63,7 @@ fn read_transaction(object: &Object<'_>) -> Result<Transaction> {
     Ok(Transaction {
         chain: object.parsed("chain", "the chain id, 0x and 64 hex digits")?,
         signer: object.parsed("signer", "an account, witan1...")?,
-        salt: object.number("salt", "a number below 2^64 as a decimal string")?,
+        salt: object.number("salt", SALT)?,
         expires_at_ms: object.milliseconds("expiresAtMs")?,
         checks: object.list("checks", MAX_CHECKS, read_check)?,
         ops: object.list("ops", MAX_OPS, read_op)?,
@@ -96,7 +99,8 @@ fn read_check(object: &Object<'_>) -> Result<Check> {
 }
 
 fn read_op(object: &Object<'_>) -> Result<Op> {
-    let kinds = "\"put\", \"delete\", \"append\", \"add\", \"transfer\", \"get\", \"renew\" or \"approve\"";
+    let kinds = "\"put\", \"delete\", \"append\", \"add\", \"transfer\", \"get\", \"renew\", \"approve\", \
+                 \"deploy\", \"upgrade\" or \"call\"";
     match object.text("op", kinds)? {
         "put" => {
             object.only(&["op", "key", "value", "ttlMs"])?;
@@ -135,8 +139,34 @@ fn read_op(object: &Object<'_>) -> Result<Op> {
             object.only(&["op", "change"])?;
             Ok(Op::Approve { change: read_change(&object.object("change")?)? })
         }
+        kind @ ("deploy" | "upgrade") => read_new_code(object, kind == "deploy"),
+        "call" => {
+            object.only(&["op", "contract", "method", "input", "fuel", "deposit", "withdraw"])?;
+            let amount = |field| object.optional_number(field, AMOUNT).map(Option::unwrap_or_default);
+            Ok(Op::Call {
+                contract: object.parsed("contract", CONTRACT)?,
+                method: object.text("method", "the name of a method")?.to_owned(),
+                input: object.input()?,
+                fuel: object.number("fuel", FUEL)?,
+                deposit: amount("deposit")?,
+                withdraw: amount("withdraw")?,
+            })
+        }
         _ => Err(object.wrong("op", kinds)),
     }
+}
+
+fn read_new_code(object: &Object<'_>, is_deploy: bool) -> Result<Op> {
+    object.only(&["op", if is_deploy { "salt" } else { "contract" }, "code", "admin", "input", "fuel"])?;
+    let expected = "a WebAssembly module as 0x hex, whatever the encoding";
+    let code = read_hex(object.text("code", expected)?).map_err(|_| object.wrong("code", expected))?;
+    let has_admin = object.json.get("admin").is_some_and(|admin| !admin.is_null());
+    let admin = has_admin.then(|| object.parsed("admin", "an account, witan1...")).transpose()?;
+    let (input, fuel) = (object.input()?, object.number("fuel", FUEL)?);
+    Ok(match is_deploy {
+        true => Op::Deploy { salt: object.number("salt", SALT)?, code, admin, input, fuel },
+        false => Op::Upgrade { contract: object.parsed("contract", CONTRACT)?, code, admin, input, fuel },
+    })
 }
 
 /// A JSON object under its path.
@@ -213,6 +243,10 @@ impl<'a> Object<'a> {
             Encoding::Base64 => "base64",
         };
         self.encoding.read(self.text(field, expected)?).map_err(|_| self.wrong(field, expected))
+    }
+
+    fn input(&self) -> Result<Vec<u8>> {
+        if self.has("input") { self.bytes("input") } else { Ok(Vec::new()) }
     }
 
     fn key(&self) -> Result<Key> {

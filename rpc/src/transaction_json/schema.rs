@@ -185,6 +185,54 @@ pub enum TransactionOp {
         /// The highest permitted result; beyond it the transaction fails with `OUT_OF_BOUNDS`.
         max: SignedDecimal,
     },
+    /// Creates a contract, whose address follows from the signer and the salt.
+    Deploy {
+        /// Any number below 2^64, to distinguish the signer's contracts.
+        salt: Decimal,
+        /// The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding.
+        code: Hex,
+        /// The account that may upgrade it. Without one, the code is final.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        admin: Option<Account>,
+        /// The input of `_init`, at most 64 KiB. Default: empty.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        input: Option<Blob>,
+        /// The fuel limit. A transaction has at most 5,000,000 in all.
+        fuel: u64,
+    },
+    /// Replaces a contract's code and admin. Only the admin may sign it.
+    Upgrade {
+        /// The contract.
+        contract: Account,
+        /// The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding.
+        code: Hex,
+        /// The account that may upgrade it. Without one, the code is final.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        admin: Option<Account>,
+        /// The input of `_migrate`, at most 64 KiB. Default: empty.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        input: Option<Blob>,
+        /// The fuel limit. A transaction has at most 5,000,000 in all.
+        fuel: u64,
+    },
+    /// Runs a method of a contract.
+    Call {
+        /// The contract.
+        contract: Account,
+        /// The method.
+        method: String,
+        /// The input of the method, at most 64 KiB. Default: empty.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        input: Option<Blob>,
+        /// The fuel limit. A transaction has at most 5,000,000 in all.
+        fuel: u64,
+        /// The amount that the signer pays to the contract. Default: 0.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        deposit: Option<Decimal>,
+        /// The amount that the method must pay to the signer. Default: 0.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        withdraw: Option<Decimal>,
+    },
 }
 
 /// Shows variants with the same `op` as one, whose later fields are optional. They are separate here only because a

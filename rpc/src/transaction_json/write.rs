@@ -3,7 +3,7 @@
 use super::change::write_change;
 use crate::encoding::{Encoding, write_hex};
 use serde_json::{Map, Value, json};
-use witan_types::{Check, Op, SignedTransaction, Transaction};
+use witan_types::{Account, Check, Op, SignedTransaction, Transaction};
 
 /// The JSON form of a signed transaction: that of [`unsigned_to_json`], and `signature`.
 pub fn signed_to_json(signed: &SignedTransaction, encoding: Encoding) -> Map<String, Value> {
@@ -58,6 +58,7 @@ fn bytes_of_op(op: &Op) -> [Option<&[u8]>; 2] {
         | Op::Renew { key, .. }
         | Op::Get { key } => [Some(&key.0), None],
         Op::Transfer { .. } | Op::Approve { .. } => [None, None],
+        Op::Deploy { input, .. } | Op::Upgrade { input, .. } | Op::Call { input, .. } => [None, Some(input)],
     }
 }
 
@@ -104,5 +105,27 @@ fn write_op(op: &Op, encoding: Encoding) -> Value {
         }
         Op::Get { key } => json!({"op": "get", "key": write(&key.0)}),
         Op::Approve { change } => json!({"op": "approve", "change": write_change(change)}),
+        Op::Deploy { salt, code, admin, input, fuel } => with_admin(
+            json!({"op": "deploy", "salt": salt.to_string(), "code": write_hex(code), "input": write(input), "fuel": fuel}),
+            *admin,
+        ),
+        Op::Upgrade { contract, code, admin, input, fuel } => with_admin(
+            json!({
+                "op": "upgrade", "contract": contract.to_string(), "code": write_hex(code), "input": write(input),
+                "fuel": fuel,
+            }),
+            *admin,
+        ),
+        Op::Call { contract, method, input, fuel, deposit, withdraw } => json!({
+            "op": "call", "contract": contract.to_string(), "method": method, "input": write(input), "fuel": fuel,
+            "deposit": deposit.to_string(), "withdraw": withdraw.to_string(),
+        }),
     }
+}
+
+fn with_admin(mut op: Value, admin: Option<Account>) -> Value {
+    if let (Value::Object(fields), Some(admin)) = (&mut op, admin) {
+        fields.insert("admin".into(), admin.to_string().into());
+    }
+    op
 }

@@ -15,7 +15,7 @@ use witan_types::{Account, BlockId, Epoch, GroupId, Hash, Height, TxId, Validato
 pub enum AccountRole {
     /// The account signed the transaction, and may also be a recipient.
     Signer,
-    /// The account is the recipient of a transfer.
+    /// The account is the recipient of a transfer, or a contract that the transaction uses.
     Recipient,
 }
 

@@ -1,7 +1,7 @@
 //! Answers about transactions.
 
 use super::state::{ValueFields, value_fields, write_item};
-use super::{Encoded, ProofView, ValueView};
+use super::{CallView, Encoded, FailedCall, ProofView, ValueView};
 use crate::encoding::{Blob, Encoding};
 use crate::error::ErrorView;
 use crate::text;
@@ -128,6 +128,7 @@ impl Encoded for TransactionResult {
         for read in &mut self.reads {
             read.encoding = write_item(Some(&mut read.key), read.value.as_mut(), encoding);
         }
+        self.calls.iter_mut().for_each(|call| call.write_as(encoding));
     }
 }
 
@@ -138,12 +139,26 @@ pub struct TransactionResult {
     /// The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ...
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub reason: Option<String>,
-    /// The results of its gets, in order.
+    /// The results of its gets, in order. Each contract op adds one of `@/result/{ADDRESS}`, which `calls` decodes.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub reads: Vec<ReadView>,
     /// With `CHECK_FAILED` and several checks: the index of one that failed, from 0. Needs protocol version 5.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub failed_check: Option<u8>,
+    /// The results of its deploys, upgrades and calls, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub calls: Vec<CallView>,
+    /// With `CALL_FAILED`: the contract op that failed, and why.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub failed_call: Option<FailedCall>,
+}
+
+impl TransactionResult {
+    /// Decodes `calls` from `reads`.
+    #[must_use]
+    pub fn with_calls(self) -> TransactionResult {
+        TransactionResult { calls: self.reads.iter().filter_map(CallView::of).collect(), ..self }
+    }
 }
 
 /// The result of a get.

@@ -10,7 +10,7 @@ use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
 use witan_ledger::{Directory, Store as _};
 use witan_rpc::parameter::At;
 use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, Lineage, NewsSlice, ShardHistory};
-use witan_rpc::view::{AccountTransaction, HandoffView, Position, ScanItem, TxStatusView};
+use witan_rpc::view::{AccountTransaction, ContractEvent, HandoffView, Position, ScanItem, TxStatusView};
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
 use witan_types::{Account, GroupId, Height, Key, TxId};
@@ -88,6 +88,10 @@ impl Followed for NodeBackend {
         let items: Vec<AccountTransaction> = decided.by_ref().take(SLICE_ITEMS).collect();
         self.ledgers.require_changes(group, height)?;
         Ok(NewsSlice { items, more: decided.next().is_some(), at })
+    }
+
+    fn emitted(&self, contract: &Account, from: Position) -> Result<NewsSlice<ContractEvent>, RpcError> {
+        self.contracts.emitted(contract, from)
     }
 
     fn changed(

@@ -83,3 +83,17 @@ fn balances_are_keys_and_approvals_are_outside_every_prefix() {
     assert!(!allows(&within(&[b"a/"]), vec![], approve.clone()));
     assert!(allows(&Grant::new([Scope::Submit], None), vec![], approve));
 }
+
+#[test]
+fn a_contract_op_needs_the_descriptor_and_the_other_keys_that_it_changes() {
+    let (contract, signer) = (example::contract(), Key::balance_of(&example::account()));
+    let descriptor = descriptor_key(&contract);
+    let call =
+        |deposit| Op::Call { contract, method: "run".into(), input: vec![], fuel: 1, deposit, withdraw: 0 };
+    let deploy = Op::Deploy { salt: 1, code: vec![], admin: None, input: vec![], fuel: 1 };
+    let allowed = |grant: Grant| [call(0), call(1), deploy.clone()].map(|op| allows(&grant, vec![], op));
+    assert_eq!(allowed(within(&[b"a/", &descriptor.0])), [true, false, false]);
+    assert_eq!(allowed(within(&[b"a/", &descriptor.0, &signer.0, b"@/code/"])), [true; 3]);
+    assert_eq!(allowed(within(&[b"a/", &signer.0, b"@/code/"])), [false; 3]);
+    assert_eq!(allowed(Grant::new([Scope::Submit], None)), [false; 3]);
+}

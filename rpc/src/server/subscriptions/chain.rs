@@ -1,4 +1,4 @@
-//! Subscriptions that read chains: blocks, the transactions of an account, changes of state.
+//! Subscriptions that read chains: blocks, the transactions of an account, a contract's events, changes of state.
 
 use super::cursors::{Cursors, Subject, block, listed};
 use super::pages::{Page, Reading};
@@ -10,7 +10,7 @@ use crate::server::followed::{Heights, ShardHistory};
 use crate::server::handlers::{Service, read_prefix};
 use crate::server::lineage::{Lineages, last_read};
 use crate::subscriptions::progress::Progress;
-use crate::subscriptions::{SubscribeBlocks, SubscribeChanges};
+use crate::subscriptions::{SubscribeBlocks, SubscribeChanges, SubscribeEvents};
 use crate::view::{Bookmark, Position};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,6 +52,13 @@ impl Open for SubscribeChanges {
     async fn open(self, service: &Arc<Service>, progress: bool) -> Result<Job, RpcError> {
         let prefix = read_prefix("prefix", &self.prefix, self.encoding.unwrap_or_default())?;
         let reading = Reading::State { prefix, with_previous: self.previous == Some(true) };
+        Chains::open(service, reading, (self.group, self.since), self.encoding, progress).await
+    }
+}
+
+impl Open for SubscribeEvents {
+    async fn open(self, service: &Arc<Service>, progress: bool) -> Result<Job, RpcError> {
+        let reading = Reading::Events(self.contract.0);
         Chains::open(service, reading, (self.group, self.since), self.encoding, progress).await
     }
 }

@@ -7,8 +7,8 @@ use crate::parameter::{At, TransactionDetail};
 use crate::server::followed::{ChangedKey, NewsSlice};
 use crate::server::handlers::{Service, write_as};
 use crate::view::{
-    AccountTransaction, BlockNews, FollowedBlock, Generation, Position, ReadPoint, ScanItem, StateChange,
-    StateNews, TransactionNews,
+    AccountTransaction, BlockNews, ContractEvent, EventNews, FollowedBlock, Generation, Position, ReadPoint,
+    ScanItem, StateChange, StateNews, TransactionNews,
 };
 use serde::Serialize;
 use witan_types::{Account, GroupId};
@@ -19,6 +19,8 @@ pub(super) enum Reading {
     Blocks(TransactionDetail),
     /// The transactions of an account that it decided.
     Account(Account),
+    /// The events of a contract in the transactions that it decided.
+    Events(Account),
     /// The keys with a prefix that it changed.
     State { prefix: Vec<u8>, with_previous: bool },
 }
@@ -30,6 +32,7 @@ pub(super) enum News {
     Block(BlockNews),
     Transaction(TransactionNews),
     State(StateNews),
+    Event(EventNews),
 }
 
 /// Some events of a block, each with the position after it.
@@ -43,7 +46,7 @@ impl Reading {
     pub(super) fn subject(&self) -> Subject {
         match self {
             Reading::Blocks(_) => Subject::Blocks,
-            Reading::Account(_) => Subject::Account,
+            Reading::Account(_) | Reading::Events(_) => Subject::Account,
             Reading::State { .. } => Subject::State,
         }
     }
@@ -67,19 +70,21 @@ impl Reading {
                 let news = BlockNews::Block(FollowedBlock { block, next, generation });
                 Ok(Page { news: vec![(News::Block(write_as(news, encoding)), next)], next })
             }
-            Reading::Account(account) => {
-                let slice = match backend.decided_for(account, group, height, index) {
-                    // A shard decides nothing from the block after it froze its last slots. The root group needs none.
-                    Err(pruned @ RpcError::Pruned { .. }) if group != GroupId::ROOT => {
-                        let next = backend.next_with_slots(group, height.saturating_sub(1));
-                        let next = block(group, next.filter(|next| *next > height).ok_or(pruned)?);
-                        return Ok(Page { news: Vec::new(), next });
-                    }
-                    slice => slice?,
-                };
-                Ok(page(place, slice, |item, _, next| {
+            Reading::Account(account) => decided(
+                service,
+                place,
+                backend.decided_for(account, group, height, index),
+                |item, _, next| {
                     News::Transaction(TransactionNews::Tx(AccountTransaction { next, generation, ..item }))
-                }))
+                },
+            ),
+            Reading::Events(contract) => {
+                decided(service, place, backend.emitted(contract, place), |item, _, next| {
+                    News::Event(write_as(
+                        EventNews::Event(ContractEvent { next, generation, ..item }),
+                        encoding,
+                    ))
+                })
             }
             Reading::State { prefix, with_previous } => {
                 let slice = match backend.changed_keys(prefix, place, *with_previous) {
@@ -108,6 +113,25 @@ impl Reading {
                 }))
             }
         }
+    }
+}
+
+/// The page of what a block decided.
+fn decided<T>(
+    service: &Service,
+    place: Position,
+    slice: Result<NewsSlice<T>, RpcError>,
+    write: impl Fn(T, ReadPoint, Position) -> News,
+) -> Result<Page, RpcError> {
+    let Position { group, height, .. } = place;
+    match slice {
+        // A shard decides nothing from the block after it froze its last slots. The root group needs none.
+        Err(pruned @ RpcError::Pruned { .. }) if group != GroupId::ROOT => {
+            let next = service.backend.next_with_slots(group, height.saturating_sub(1));
+            let next = block(group, next.filter(|next| *next > height).ok_or(pruned)?);
+            Ok(Page { news: Vec::new(), next })
+        }
+        slice => Ok(page(place, slice?, write)),
     }
 }
 

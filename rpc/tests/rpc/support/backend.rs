@@ -202,7 +202,11 @@ impl Backend for FakeNode {
         let read = ReadView { key, value, version, encoding, expires_at_ms: None, provisional: None };
         Ok(TxStatusView {
             status: TransactionState::Committed,
-            result: Some(TransactionResult { reason: None, reads: vec![read], failed_check: None }),
+            result: Some(TransactionResult {
+                reason: None,
+                reads: vec![read],
+                ..TransactionResult::default()
+            }),
             group: Some(GroupId(1)),
             height: Some(TIP),
             sealed: wait >= Wait::Sealed,

@@ -14,6 +14,7 @@ use witan_ledger::records::reading::{self, Step};
 use witan_ledger::{Store as _, Version, slot_of};
 use witan_rpc::parameter::At;
 use witan_rpc::view::{ReadView, TxStatusView};
+use witan_types::contract::{descriptor_key, descriptor_key_of, result_owner};
 use witan_types::{GroupId, Height, Key, Op, Transaction, TxId};
 
 impl Tracker {
@@ -24,7 +25,8 @@ impl Tracker {
             return;
         }
         let decided_at = self.ledgers.point(executed.group, At::Height(executed.height)).ok();
-        for read in reads.iter_mut().filter(|read| read.value.is_some()) {
+        for read in reads.iter_mut().filter(|read| read.value.is_some() && result_owner(&read.key).is_none())
+        {
             let is_coordinators =
                 decided_at.is_some_and(|at| self.ledgers.holds(at, slot_of(&Key(read.key.to_vec()))));
             read.provisional = (!is_coordinators).then_some(true);
@@ -144,13 +146,20 @@ pub(crate) fn confirm_unwritten(status: &mut TxStatusView, transaction: &Transac
     for op in &transaction.ops {
         match op {
             Op::Get { key } => {
-                if let Some(read) =
-                    reads.next().filter(|_| !written.contains(key) || first_slot == Some(slot_of(key)))
-                {
+                let is_written =
+                    written.contains(key) || descriptor_key_of(key).is_some_and(|it| written.contains(&it));
+                if let Some(read) = reads.next().filter(|_| !is_written || first_slot == Some(slot_of(key))) {
                     read.provisional = None;
                 }
             }
             Op::Transfer { to, .. } => written.extend([to, &transaction.signer].map(Key::balance_of)),
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
+                // Its result is among the reads.
+                reads.next();
+                let contract = op.contract(&transaction.signer);
+                written.extend(contract.iter().map(descriptor_key));
+                written.extend(contract.iter().chain([&transaction.signer]).map(Key::balance_of));
+            }
             _ => written.extend(op.written_key().cloned()),
         }
     }

@@ -130,12 +130,8 @@ impl Tracker {
         }
         let (phase, commits) = match receipt.outcome {
             TransactionOutcome::Applied { .. } => (Phase::Committed, true),
-            TransactionOutcome::Failed { .. } | TransactionOutcome::CheckFailed { aborted: false, .. } => {
-                (Phase::Failed, false)
-            }
-            TransactionOutcome::Aborted { .. } | TransactionOutcome::CheckFailed { .. } => {
-                (Phase::Aborted, false)
-            }
+            _ if receipt.outcome.is_abort() => (Phase::Aborted, false),
+            _ => (Phase::Failed, false),
         };
         let decided = PhaseView { group: coordinator, phase, height: Some(height) };
         let others = receipt.participants.iter().map(|to| {
@@ -172,6 +168,7 @@ impl Tracker {
 /// Converts an outcome to its RPC state and result.
 pub(crate) fn ended(outcome: TransactionOutcome) -> (TransactionState, TransactionResult) {
     let (reason, failed_check) = (outcome.reason().map(str::to_owned), outcome.failed_check());
+    let failed_call = outcome.failed_call().map(Into::into);
     let (state, reads) = match outcome {
         TransactionOutcome::Applied { reads } => {
             (TransactionState::Committed, reads.into_iter().map(read_view).collect())
@@ -179,7 +176,7 @@ pub(crate) fn ended(outcome: TransactionOutcome) -> (TransactionState, Transacti
         _ if outcome.is_abort() => (TransactionState::Aborted, Vec::new()),
         _ => (TransactionState::Failed, Vec::new()),
     };
-    (state, TransactionResult { reason, reads, failed_check })
+    (state, TransactionResult { reason, reads, failed_check, failed_call, calls: Vec::new() }.with_calls())
 }
 
 fn read_view(read: Read) -> ReadView {

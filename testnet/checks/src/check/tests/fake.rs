@@ -214,7 +214,7 @@ impl World {
         let group = groups[0];
         self.extend(group);
         let mut status = TxStatusView::outside_blocks(id, TransactionState::Committed);
-        status.result = Some(TransactionResult { reason: None, reads, failed_check: None });
+        status.result = Some(TransactionResult { reason: None, reads, ..TransactionResult::default() });
         (status.group, status.height, status.applied) = (Some(group), Some(self.height(group)), true);
         self.transactions.insert(id, status.clone());
         status
@@ -319,7 +319,8 @@ impl Reach for FakeNode {
         }
         if self.plant == Plant::OverBudget {
             let reason = Some("QUOTA_EXCEEDED".into());
-            let result = Some(TransactionResult { reason, reads: Vec::new(), failed_check: None });
+            let result =
+                Some(TransactionResult { reason, reads: Vec::new(), ..TransactionResult::default() });
             return Ok(TxStatusView {
                 result,
                 ..TxStatusView::outside_blocks(signed.id(), TransactionState::Failed)
