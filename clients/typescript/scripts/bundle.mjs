@@ -13,7 +13,7 @@ export const BUNDLE = new URL("../../../rpc/explorer/vendor/witan-client.js", im
 
 /** What the explorer uses of the client. */
 const NAMES =
-  "Verifier, OnlineVerifier, WitanClient, WitanError, TransportError, ProofError, MalformedError, SubscriptionError, toHex, fromHex, utf8";
+  "Verifier, OnlineVerifier, WitanClient, WitanError, TransportError, ProofError, MalformedError, SubscriptionError, ERROR_CODES, codeHash, contractAddress, toHex, fromHex, utf8";
 
 /** The module's text. */
 export async function bundle() {

@@ -3,9 +3,10 @@
 import { fromHex, textBytes, toHex } from "./bytes.js";
 import { TransportError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
+import type { Nodes } from "./requests.js";
 import type { CheckInput, Text } from "./transaction.js";
 import { MAX_OPS } from "./wire.js";
-import { type Nodes, WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
+import { WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
 
 export interface DeletePrefixOptions extends WriterOptions {
   /** At least one byte. */

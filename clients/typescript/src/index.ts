@@ -2,6 +2,7 @@
 
 export { addressOf, publicKeyOf } from "./account.js";
 export { fromHex, toHex, utf8 } from "./bytes.js";
+export type { CallResult, ProvedStatus } from "./call-results.js";
 export {
   type Answer,
   type BatchCall,
@@ -13,9 +14,28 @@ export {
   WitanClient,
 } from "./client.js";
 export { MalformedError } from "./codec.js";
+export { type ContractKeys, codeHash, contractAddress, contractKeys, decodeDescriptor } from "./contract-keys.js";
+export {
+  CallFailedError,
+  type Called,
+  type CallContractOptions,
+  type CommitOptions,
+  type Committed,
+  type DeployContractOptions,
+  type QueryContractOptions,
+  type QueryResult,
+  type UpgradeContractOptions,
+  callContract,
+  commit,
+  deployContract,
+  getContract,
+  queryContract,
+  upgradeContract,
+} from "./contracts.js";
 export { type DeletePrefixOptions, deletePrefix } from "./delete-prefix.js";
 export { TransportError, WitanError } from "./errors.js";
 export type { Engine } from "./epochs.js";
+export { estimatedTransaction } from "./estimate.js";
 export { GenesisError } from "./genesis.js";
 export { SecretKey, verifySignature } from "./keys.js";
 export { type Lease, LeaseLostError } from "./lease.js";
@@ -58,6 +78,7 @@ export {
   type ProofInput,
   Verifier,
   type Verified,
+  type VerifiedCalls,
   type VerifiedEntry,
   type VerifiedEpoch,
   type VerifiedHeader,
@@ -67,7 +88,9 @@ export {
 } from "./verifier.js";
 export type {
   Action,
+  CallFailure,
   Change,
+  Descriptor,
   Entry,
   EpochRecord,
   Outcome,

@@ -6,12 +6,12 @@ import { HostRefusal, TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Lease } from "./lease.js";
 import { type Attempt, ClockSkewError, acquire, isExpired } from "./lock-attempt.js";
-import { fromAnyNode, read } from "./requests.js";
+import { type Nodes, clientsOf, fromAnyNode, read } from "./requests.js";
 import { sleep, until } from "./timer.js";
 import type { Text } from "./transaction.js";
 import { OutcomeUnknownError } from "./update.js";
 import { MAX_TTL_MS } from "./wire.js";
-import { type Nodes, WRITER_OPTIONS, Writer, type WriterOptions, clientsOf } from "./writer.js";
+import { WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
 
 export interface LockOptions extends WriterOptions {
   key: Text;

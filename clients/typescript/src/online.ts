@@ -1,6 +1,7 @@
 // Verification across epoch changes. The node only supplies proofs of the missing epochs, so it is still not trusted.
 
 import type { Bytes } from "./bytes.js";
+import type { ProvedStatus } from "./call-results.js";
 import type { WitanClient } from "./client.js";
 import { ROOT_GROUP } from "./epochs.js";
 import { WitanError } from "./errors.js";
@@ -73,6 +74,11 @@ export class OnlineVerifier {
   /** See `Verifier.verifyOutcome`. */
   verifyOutcome(proof: ProofInput, txId: string): Result<"verifyOutcome"> {
     return this.verify((verifier) => verifier.verifyOutcome(proof, txId));
+  }
+
+  /** See `Verifier.verifyCalls`. */
+  verifyCalls(status: ProvedStatus, txId: string): Result<"verifyCalls"> {
+    return this.verify((verifier) => verifier.verifyCalls(status, txId));
   }
 
   /** See `Verifier.verifyReceipt`. */

@@ -39,6 +39,8 @@ export type ProofReason =
   | "WRONG_PARTS"
   | "WRONG_PATH"
   | "WRONG_RECEIPT"
+  /** The result shown beside the proof differs from the proved receipt. */
+  | "WRONG_RESULT"
   | "WRONG_SLOT";
 
 /** Something that is not proved, with the reason. */

@@ -1,7 +1,7 @@
 // Requests with failover between nodes, shared by updates, locks, scans and prefix deletion.
 
 import { fromHex } from "./bytes.js";
-import type { CallOptions, WitanClient } from "./client.js";
+import { type CallOptions, type ClientOptions, WitanClient } from "./client.js";
 import { HostRefusal, TransportError, WitanError } from "./errors.js";
 import { ERROR_CODES, type ScanItem } from "./rpc-types.js";
 import type { Entry } from "./wire.js";
@@ -13,6 +13,13 @@ const DEFAULT_MAX_LIFETIME_MS = 120_000;
 const READ_DEADLINE_MS = 30_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 2_000;
+
+export type Nodes = readonly (string | WitanClient)[];
+
+export function clientsOf(nodes: Nodes, options: ClientOptions): WitanClient[] {
+  if (nodes.length === 0) throw new RangeError("expected at least one node");
+  return nodes.map((node) => (typeof node === "string" ? new WitanClient(node, options) : node));
+}
 
 /** Returns the first success, and rotates `clients` so that later requests start at that node. */
 export async function fromAnyNode<T>(clients: WitanClient[], request: (client: WitanClient) => Promise<T>, deadlineMs = READ_DEADLINE_MS): Promise<T> {

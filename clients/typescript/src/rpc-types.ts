@@ -327,6 +327,22 @@ export type BlockView = {
  */
 export type Bytes = string;
 
+/** The result of a deploy, an upgrade or a call. */
+export type CallView = {
+  /** The contract. */
+  contract: Account;
+  /** The encoding of the output and the events, if they could not be represented in the requested one. */
+  encoding?: Encoding | null;
+  /** Its events, in order. */
+  events: Bytes[];
+  /** The sequence number of its first event among all of the contract's; 0 without events. */
+  firstEvent: number;
+  /** The fuel that the op used. */
+  fuelUsed: number;
+  /** Its output. */
+  output: Bytes;
+};
+
 /** A chain id: the hash of the network's genesis. */
 export type ChainId = string;
 
@@ -431,6 +447,60 @@ export type ConsensusStatusView = {
   view: number;
   /** Under primary-backup, the members of the current view: the leader and its backups. */
   viewMembers?: ValidatorIndex[] | null;
+};
+
+/** An event that a contract has emitted. */
+export type ContractEvent = {
+  /** The block. */
+  blockId: BlockId;
+  /** The contract. */
+  contract: Account;
+  /** Its contents. */
+  data: Bytes;
+  /** The encoding of the contents, if they could not be represented in the requested one. */
+  encoding?: Encoding | null;
+  /** The generation of `next`. Sent only with the parameter `progress`. */
+  generation?: string | null;
+  /** The group. */
+  group: GroupId;
+  /** The block's height. */
+  height: number;
+  /** The value of `from` that resumes after this event. */
+  next: Position;
+  /** Its number among all of the contract's events, from 0. It orders those that different shards decided. */
+  sequence: number;
+  /** Its signer. */
+  signer: Account;
+  /** The transaction. */
+  txId: TxId;
+};
+
+/** A contract: the result of `contract_get`. */
+export type ContractView = {
+  /** The version of the interface between its code and the ledger. */
+  abi: number;
+  /** The account that may upgrade it; null if its code is final. */
+  admin: Account | null;
+  /** Its balance. */
+  balance: Decimal;
+  /** The block. */
+  blockId: BlockId;
+  /** The size of its module. */
+  codeBytes: number;
+  /** The SHA-256 of its module. */
+  codeHash: Hash;
+  /** Its address. */
+  contract: Account;
+  /** The number of events that it has emitted. */
+  events: number;
+  /** The group. */
+  group: GroupId;
+  /** The block's height. */
+  height: number;
+  /** Set if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
+  /** The version of its descriptor, `@/contract/{ADDRESS}`. A check of that version pins the code. */
+  version: Decimal;
 };
 
 /** The direction in which traffic between two nodes is blocked. */
@@ -541,6 +611,31 @@ export type ErrorView = {
   message: string;
 };
 
+/** The values to declare in one contract op. */
+export type EstimateItem = {
+  /** Its failure on this node's state. */
+  failedCall?: FailedCall | null;
+  /** The fuel to declare: what it used with a margin, or else a share of what the other ops leave. */
+  fuel: number;
+  /** The fuel that it used. Absent if the node does not host the contract, or if this op or an earlier one failed. */
+  fuelUsed?: number | null;
+  /** The op's index in the transaction, from 0. */
+  op: number;
+  /** The amount that it paid to the signer, and so the withdrawal to declare. Present with `fuelUsed`. */
+  withdraw?: Decimal | null;
+};
+
+/** The result of `contract_estimate`. */
+export type EstimateView = {
+  /** One item for each deploy, upgrade and call, in order. */
+  items: EstimateItem[];
+};
+
+/** An event of `contract_subscribeEvents`. */
+export type EventNews = ContractEvent & {
+  type: "event";
+};
+
 /** The equivocations that this node has detected: the result of `consensus_evidence`. */
 export type EvidencePage = {
   /** The evidence, ordered by group, epoch, validator and kind of conflict. */
@@ -609,6 +704,18 @@ export type Explanation = {
   ready: boolean;
   /** A human-readable paragraph. Its first sentence names the affected nodes. */
   summary: string;
+};
+
+/** The failure of a deploy, an upgrade, a call or a query. */
+export type FailedCall = {
+  /** The cause: `REJECTED` if the contract returned an error code, or `OUT_OF_FUEL`, `UNREACHABLE`, `NO_METHOD`, ... */
+  cause: string;
+  /** The contract's error code, with `REJECTED`. */
+  code?: number | null;
+  /** A description for users. Its wording may change. */
+  message: string;
+  /** The op's index in the transaction, from 0. */
+  op: number;
 };
 
 /** The kinds of faults. */
@@ -1346,6 +1453,12 @@ export type Notification4 = {
   seq: number;
 } & (Last | ConsensusNews);
 
+/** One notification of a subscription. */
+export type Notification5 = {
+  /** The sequence number within the subscription: 1, 2, 3, ... */
+  seq: number;
+} & (Last | EventNews);
+
 /** The accounts that may change the configuration together. */
 export type Operators = {
   /** The operators' accounts. */
@@ -1476,6 +1589,26 @@ export type ProofView = {
 
 /** An ed25519 public key. */
 export type PublicKey = string;
+
+/** The result of `contract_query`. It has either `output` and `fuelUsed`, or `failedCall`. */
+export type QueryView = {
+  /** The block. */
+  blockId: BlockId;
+  /** The encoding of the output, if it could not be represented in the requested one. */
+  encoding?: Encoding | null;
+  /** Its failure. */
+  failedCall?: FailedCall | null;
+  /** The fuel that it used. */
+  fuelUsed?: number | null;
+  /** The group. */
+  group: GroupId;
+  /** The block's height. */
+  height: number;
+  /** Set if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
+  /** The method's output. */
+  output?: Bytes | null;
+};
 
 /** The group and block at which a read was made. */
 export type ReadPoint = {
@@ -1985,6 +2118,44 @@ export type TransactionOp = {
   op: "renew";
   /** The lifetime in milliseconds of block time, at most 3,650 days. */
   ttlMs: number;
+} | {
+  /** The account that may upgrade it. Without one, the code is final. */
+  admin?: Account | null;
+  /** The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding. */
+  code: Hex;
+  /** The fuel limit. A transaction has at most 5,000,000 in all. */
+  fuel: number;
+  /** The input of `_init`, at most 64 KiB. Default: empty. */
+  input?: Bytes | null;
+  op: "deploy";
+  /** Any number below 2^64, to distinguish the signer's contracts. */
+  salt: Decimal;
+} | {
+  /** The account that may upgrade it. Without one, the code is final. */
+  admin?: Account | null;
+  /** The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding. */
+  code: Hex;
+  /** The contract. */
+  contract: Account;
+  /** The fuel limit. A transaction has at most 5,000,000 in all. */
+  fuel: number;
+  /** The input of `_migrate`, at most 64 KiB. Default: empty. */
+  input?: Bytes | null;
+  op: "upgrade";
+} | {
+  /** The contract. */
+  contract: Account;
+  /** The amount that the signer pays to the contract. Default: 0. */
+  deposit?: Decimal | null;
+  /** The fuel limit. A transaction has at most 5,000,000 in all. */
+  fuel: number;
+  /** The input of the method, at most 64 KiB. Default: empty. */
+  input?: Bytes | null;
+  /** The method. */
+  method: string;
+  op: "call";
+  /** The amount that the method must pay to the signer. Default: 0. */
+  withdraw?: Decimal | null;
 };
 
 /** Transactions, newest first: the result of `tx_list`. */
@@ -1999,9 +2170,13 @@ export type TransactionPage = {
 
 /** The result of a transaction. */
 export type TransactionResult = {
+  /** The results of its deploys, upgrades and calls, in order. */
+  calls?: CallView[];
+  /** With `CALL_FAILED`: the contract op that failed, and why. */
+  failedCall?: FailedCall | null;
   /** With `CHECK_FAILED` and several checks: the index of one that failed, from 0. Needs protocol version 5. */
   failedCheck?: number | null;
-  /** The results of its gets, in order. */
+  /** The results of its gets, in order. Each contract op adds one of `@/result/{ADDRESS}`, which `calls` decodes. */
   reads?: ReadView[];
   /** The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ... */
   reason?: string | null;
@@ -2526,6 +2701,50 @@ export interface Methods {
     };
     result: AccountView;
   };
+  /** Returns a contract's code hash, admin and balance. */
+  contract_get: {
+    params: {
+      /** The contract, witan1... */
+      contract: Account;
+      /** The block to read at. Default: latest. */
+      at?: "latest" | "sealed" | number;
+    };
+    result: ContractView;
+  };
+  /**
+   * Runs a contract's method on the state of one block, without a transaction. The method must not write, pay or emit.
+   * The node must host the contract's shard, and the answer has no proof: submit a call for a provable one.
+   */
+  contract_query: {
+    params: {
+      /** The contract, witan1... */
+      contract: Account;
+      /** The method. */
+      method: string;
+      /** Its input, at most 64 KiB. Default: empty. */
+      input?: string;
+      /** The account that the contract sees as the signer, without authentication. Default: 32 zero bytes. */
+      signer?: Account;
+      /** The block to read at. Default: latest, with the node's clock as the time. */
+      at?: "latest" | "sealed" | number;
+      /** The encoding of the input and output. Default: hex. */
+      encoding?: Encoding;
+    };
+    result: QueryView;
+  };
+  /**
+   * Returns the fuel and the withdrawal to declare in each contract op of a transaction. It runs only those ops, and
+   * ignores their declared fuel and withdrawals, and locks. Any node answers; it measures the contracts that it hosts.
+   */
+  contract_estimate: {
+    params: {
+      /** chain, signer, salt, expiresAtMs, checks and ops. */
+      unsigned: UnsignedTransaction;
+      /** The encoding of the transaction's keys, values and inputs. Default: hex. */
+      encoding?: Encoding;
+    };
+    result: EstimateView;
+  };
   /** Lists the shards, and which of the 4,096 slots each owns. */
   shard_list: {
     params: {};
@@ -2756,6 +2975,33 @@ export interface Methods {
   };
   /** Ends a subscription that state_subscribe started on this connection. */
   state_unsubscribe: {
+    params: {
+      /** The subscription's id. */
+      subscription: string;
+    };
+    result: boolean;
+  };
+  /**
+   * Streams a contract's events, each from the block that decided its transaction. Those that different shards decided
+   * can arrive out of order; sequence orders them.
+   */
+  contract_subscribeEvents: {
+    params: {
+      /** The contract, witan1... */
+      contract: Account;
+      /** One group. Default: all groups of the network, which the node must then host. */
+      group?: GroupId;
+      /** The first block to send, as for chain_subscribeBlocks. */
+      from?: number | Position[];
+      /** The encoding of the events' data. Default: hex. */
+      encoding?: Encoding;
+      /** Whether to send progress notifications, whose positions advance without events, and generations. */
+      progress?: boolean;
+    };
+    result: string;
+  };
+  /** Ends a subscription that contract_subscribeEvents started on this connection. */
+  contract_unsubscribeEvents: {
     params: {
       /** The subscription's id. */
       subscription: string;

@@ -4,9 +4,9 @@ import { textBytes, toHex } from "./bytes.js";
 import { CLIENT_OPTIONS, type ClientOptions } from "./client.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Position } from "./positions.js";
+import { type Nodes, clientsOf } from "./requests.js";
 import { Pages, type ScanEntry } from "./scan-pages.js";
 import type { Text } from "./transaction.js";
-import { type Nodes, clientsOf } from "./writer.js";
 
 export interface ScanOptions extends ClientOptions {
   /** Default: empty, for all keys. */

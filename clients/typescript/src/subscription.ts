@@ -39,6 +39,22 @@ interface StateChange extends Pick<StateNews, "expiresAtMs" | "expired" | "previ
   next: Position;
 }
 
+/** An event of a contract, from the block that decided its transaction. */
+interface ContractEvent {
+  contract: string;
+  /** Its number among the contract's events, from 0. Events that different shards decided can arrive out of order. */
+  sequence: number;
+  data: string;
+  /** The encoding of `data`, if it could not be represented in the requested one. */
+  encoding?: Encoding | null;
+  txId: string;
+  signer: string;
+  group: number;
+  height: number;
+  blockId: string;
+  next: Position;
+}
+
 /** Every subscription: its parameters and its news. */
 export interface Subscriptions {
   chain_subscribeBlocks: {
@@ -54,6 +70,10 @@ export interface Subscriptions {
     params: { prefix: string; group?: number; from?: From; encoding?: Encoding; previous?: boolean };
     news: News & StateChange;
   };
+  contract_subscribeEvents: {
+    params: { contract: string; group?: number; from?: From; encoding?: Encoding };
+    news: News & ContractEvent;
+  };
   consensus_subscribe: {
     params: { group?: number };
     news: News & Methods["consensus_status"]["result"];
@@ -67,6 +87,7 @@ const UNSUBSCRIBE: Record<SubscriptionName, string> = {
   chain_subscribeBlocks: "chain_unsubscribeBlocks",
   tx_subscribe: "tx_unsubscribe",
   state_subscribe: "state_unsubscribe",
+  contract_subscribeEvents: "contract_unsubscribeEvents",
   consensus_subscribe: "consensus_unsubscribe",
 };
 

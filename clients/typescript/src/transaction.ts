@@ -3,8 +3,10 @@
 import { publicKeyOf } from "./account.js";
 import { type Bytes, equal, fixedBytes, fromHex, isBytes, sha256, shown, textBytes, toHex, utf8 } from "./bytes.js";
 import { decode, encode } from "./codec.js";
+import { type ContractOpInput, buildContractOp, checkContractOps } from "./contract-ops.js";
 import { rejectDroppedFields } from "./fields.js";
 import { type SecretKey, isOfSmallOrder, verifySignature } from "./keys.js";
+import { randomSalt, whole } from "./whole.js";
 import {
   type Check,
   type Change,
@@ -47,7 +49,8 @@ export type OpInput =
   | { op: "delete" | "get"; key: Text }
   | { op: "add"; key: Text; delta: Whole; min?: Whole; max?: Whole }
   | { op: "transfer"; to: string; amount: Whole }
-  | { op: "approve"; change: Change };
+  | { op: "approve"; change: Change }
+  | ContractOpInput;
 
 /** What is wanted, before it is signed. */
 export interface TransactionInput {
@@ -82,21 +85,6 @@ export function transaction(input: TransactionInput): Transaction {
   checkForm(built);
   checkFields(built);
   return built;
-}
-
-function randomSalt(): bigint {
-  return crypto.getRandomValues(new BigUint64Array(1))[0] ?? 0n;
-}
-
-function whole(value: Whole, what: string): bigint {
-  const isWhole =
-    typeof value === "string" ? /^-?[0-9]+$/.test(value) : typeof value === "bigint" || Number.isSafeInteger(value);
-  if (!isWhole) {
-    throw new TypeError(
-      `${what}: expected a whole number, above 2^53 as a bigint or decimal text, got ${shown(value)}`,
-    );
-  }
-  return BigInt(value);
 }
 
 function buildCheck(input: CheckInput): Check {
@@ -143,6 +131,10 @@ function buildOp(input: OpInput): Op {
       return { op: input.op, to: input.to, amount: whole(input.amount, "amount") };
     case "approve":
       return input;
+    case "deploy":
+    case "upgrade":
+    case "call":
+      return buildContractOp(input);
     default:
       throw new TypeError(`unknown op: ${shown(input)}`);
   }
@@ -159,6 +151,7 @@ function checkForm(built: Transaction): void {
       `a transaction has 1 to ${MAX_OPS} ops and at most ${MAX_CHECKS} checks, not ${ops.length} and ${checks.length}`,
     );
   }
+  checkContractOps(ops);
   if (ops.some(({ op }) => op === "approve") && ops.length + checks.length > 1) {
     throw new RangeError("an approve op must be the only op of its transaction, with no checks");
   }

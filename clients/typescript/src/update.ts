@@ -3,6 +3,7 @@
 import { type Bytes, textBytes, toHex } from "./bytes.js";
 import { type Answer, CLIENT_OPTIONS, type ClientOptions, WitanClient } from "./client.js";
 import { TransportError, WitanError } from "./errors.js";
+import { estimateOps } from "./estimate.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { SecretKey } from "./keys.js";
 import { CONFLICTS, backOff, defaultLifetime, fromAnyNode, read } from "./requests.js";
@@ -34,7 +35,8 @@ export class UpdateFailedError extends Error {
   override name = "UpdateFailedError";
 
   constructor(readonly outcome: Answer<"tx_submit">) {
-    super(`the update had no effect: ${outcome.result?.reason ?? outcome.status}`);
+    const call = outcome.result?.failedCall;
+    super(`the update had no effect: ${outcome.result?.reason ?? outcome.status}${call ? ` in op ${call.op}: ${call.message}` : ""}`);
   }
 }
 
@@ -94,7 +96,9 @@ export async function update(
         if (strict) return null;
         continue;
       }
-      signed = sign(transaction({ chain, signer: signer.address, checks, ops, expiresAtMs: Date.now() + lifetime }), signer);
+      const input = { chain, signer: signer.address, checks, ops };
+      input.ops = await estimateOps(input, (params) => fromAnyNode(clients, (client) => client.call("contract_estimate", params), deadlineMs));
+      signed = sign(transaction({ ...input, expiresAtMs: Date.now() + lifetime }), signer);
     } catch (error) {
       if (strict) throw error;
       continue;

@@ -8,6 +8,7 @@
 
 import { publicKeyOf } from "./account.js";
 import { type Bytes, equal, fixedBytes, fromHex, isBytes, sha256, shown, textBytes, toHex, utf8 } from "./bytes.js";
+import { type CallResult, type ProvedStatus, checkedCalls } from "./call-results.js";
 import { MalformedError, decode } from "./codec.js";
 import { type Engine, Epochs, ROOT_GROUP, provedRecord } from "./epochs.js";
 import { readGenesis } from "./genesis.js";
@@ -17,6 +18,7 @@ import { MissingEpochError, exact, refuse } from "./proof-error.js";
 import { Retirements } from "./retired.js";
 import { type Text, transactionSigningBytes } from "./transaction.js";
 import {
+  type CallFailure,
   type Entry,
   type EpochLink,
   type EpochRecord,
@@ -115,6 +117,14 @@ export interface VerifiedOutcome extends VerifiedReceipt {
   transaction: SignedTransaction | null;
   /** For each other group a block by which it had obeyed: its part is visible after that block, or was dropped by then. */
   parts: VerifiedHeader[];
+}
+
+/** A proved outcome, with the results of its contract ops. */
+export interface VerifiedCalls extends VerifiedOutcome {
+  /** One result for each deploy, upgrade and call, in order. Empty unless the transaction committed. */
+  calls: CallResult[];
+  /** The contract op that failed, if one did. */
+  failedCall: CallFailure | null;
 }
 
 /** A proved epoch of a group: who runs it, how, and its last block if it was over then. */
@@ -251,6 +261,15 @@ export class Verifier {
     const portable = decode(portableOutcome, proofBytes(proof, OUTCOME_FORMAT), LIMITS.portableOutcome);
     checkAbout(portable.receipt.receipt, txId);
     return this.#outcome(portable);
+  }
+
+  /**
+   * Like `verifyOutcome`, but takes the whole result of tx_get with `prove`, and also checks its `status`, `reason`, `calls` and
+   * `failedCall` against the receipt. Only `failedCall.message` is not proved. Throws likewise.
+   */
+  verifyCalls(status: ProvedStatus, txId: string): VerifiedCalls {
+    const verified = this.verifyOutcome(status.proof ?? refuse("FORMAT", "the status has no proof: call tx_get with prove"), txId);
+    return { ...verified, ...checkedCalls(status, verified.receipt) };
   }
 
   /**

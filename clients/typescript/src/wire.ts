@@ -32,6 +32,12 @@ export const MAX_TRANSACTION_BYTES = 128 * 1024;
 export const MAX_TTL_MS = 315_360_000_000;
 export const MIN_COUNTER = -(2n ** 127n);
 export const MAX_COUNTER = 2n ** 127n - 1n;
+export const MAX_CONTRACT_OPS = 8;
+export const MAX_CODE_BYTES = 120 * 1024;
+export const MAX_INPUT_BYTES = 64 * 1024;
+export const MAX_METHOD_BYTES = 64;
+export const MAX_FUEL = 5_000_000;
+const MAX_RESULT_BYTES = 16 * 1024;
 export const MAX_VALIDATORS = 128;
 export const MAX_GROUPS = 65;
 export const MAX_GROUP_IDS = 256;
@@ -87,6 +93,8 @@ export const LIMITS = (() => {
     portableSlotProof: sealedHeader + 2 + 4 + MAX_SLOT_BYTES + (5 + 4 + 32 * MAX_SLOT_SIBLINGS),
     portableOutcome: 1 + MAX_TRANSACTION_BYTES + portableReceipt + (4 + MAX_GROUPS * portablePart),
     incoming: 16,
+    callResult: 24 + MAX_RESULT_BYTES,
+    descriptor: 4 + 32 + 4 + 33,
     epochRecord,
     epochLink,
     portableEpoch: 4 + MAX_LINKS * epochLink + portableStateProof,
@@ -163,6 +171,8 @@ export const check = choice("check", {
   atLeast: { key, bound: i128 },
   atMost: { key, bound: i128 },
 });
+const input = bytes(MAX_INPUT_BYTES);
+const installation = { code: bytes(MAX_CODE_BYTES), admin: option(account), input, fuel: u64 };
 const wireOp = choice("op", {
   put: { key, value },
   delete: { key },
@@ -174,6 +184,9 @@ const wireOp = choice("op", {
   putExpiring: { key, value, ttlMs: u64 },
   renew: { key, ttlMs: u64 },
   addBounded: { key, delta: i128, min: i128, max: i128 },
+  deploy: { salt: u64, ...installation },
+  upgrade: { contract: account, ...installation },
+  call: { contract: account, method: text(MAX_METHOD_BYTES), input, fuel: u64, deposit: u128, withdraw: u128 },
 });
 /** As in JSON, a TTL and bounds are optional fields of `put` and `add`. */
 export const op = mapped<
@@ -268,6 +281,36 @@ export const entry = mapped<
       : { value, version },
 );
 
+export const descriptor = struct({ abi: u32, codeHash: hash, codeBytes: u32, admin: option(account) });
+export const callResult = struct({
+  fuelUsed: u64,
+  output: bytes(MAX_RESULT_BYTES),
+  firstEvent: u64,
+  events: list(bytes(MAX_RESULT_BYTES), MAX_RESULT_BYTES / 4),
+});
+const callFailure = struct({
+  op: u8,
+  cause: oneOf(
+    "REJECTED",
+    "OUT_OF_FUEL",
+    "UNREACHABLE",
+    "BAD_POINTER",
+    "BAD_INDIRECT_CALL",
+    "ARITHMETIC",
+    "CALL_DEPTH",
+    "LIMIT_EXCEEDED",
+    "READ_ONLY",
+    "WRONG_WITHDRAWAL",
+    "NO_CONTRACT",
+    "NO_METHOD",
+    "CONTRACT_EXISTS",
+    "NOT_ADMIN",
+    "INVALID_CODE",
+    "TOO_MUCH_CODE",
+  ),
+  code: u32,
+});
+
 const failure = oneOf(
   "CHECK_FAILED",
   "INSUFFICIENT_BALANCE",
@@ -282,6 +325,7 @@ const failure = oneOf(
   "QUOTA_EXCEEDED",
   "OUT_OF_BOUNDS",
   "KEY_ABSENT",
+  "CALL_FAILED",
 );
 const given = oneOf("CONFLICT", "DEADLINE", "failed there");
 /** Why a transaction was aborted; a reason for which it would have failed in another group stands for itself. */
@@ -304,23 +348,29 @@ const wireResult = choice("status", {
   failed: { reason: failure },
   aborted: { reason: abort },
   checkFailed: { check: u8, aborted: bool },
+  callFailed: { failure: callFailure, aborted: bool },
 });
-/** An outcome that names a check is shown as the plain failure or abort, with the check's index. */
+/** An outcome that names a check or a call is shown as the plain failure or abort, with those details. */
 const result = mapped<
   ValueOf<typeof wireResult>,
   | Extract<ValueOf<typeof wireResult>, { status: "applied" }>
-  | { status: "failed"; reason: ValueOf<typeof failure>; failedCheck?: number }
-  | { status: "aborted"; reason: ValueOf<typeof abort>; failedCheck?: number }
+  | { status: "failed"; reason: ValueOf<typeof failure>; failedCheck?: number; failedCall?: CallFailure }
+  | { status: "aborted"; reason: ValueOf<typeof abort>; failedCheck?: number; failedCall?: CallFailure }
 >(
   wireResult,
-  (it) =>
-    it.status !== "applied" && it.failedCheck !== undefined
-      ? { status: "checkFailed", check: it.failedCheck, aborted: it.status === "aborted" }
-      : it,
-  (it) =>
-    it.status === "checkFailed"
-      ? { status: it.aborted ? "aborted" : "failed", reason: "CHECK_FAILED", failedCheck: it.check }
-      : it,
+  (it) => {
+    if (it.status === "applied") return it;
+    const aborted = it.status === "aborted";
+    if (it.failedCall !== undefined) return { status: "callFailed", failure: it.failedCall, aborted };
+    return it.failedCheck === undefined ? it : { status: "checkFailed", check: it.failedCheck, aborted };
+  },
+  (it) => {
+    if (it.status !== "checkFailed" && it.status !== "callFailed") return it;
+    const status = it.aborted ? "aborted" : "failed";
+    return it.status === "checkFailed"
+      ? { status, reason: "CHECK_FAILED", failedCheck: it.check }
+      : { status, reason: "CALL_FAILED", failedCall: it.failure };
+  },
 );
 export const receipt = struct({
   id: hash,
@@ -390,6 +440,10 @@ export type SealedBlock = ValueOf<typeof sealedBlock>;
 export type Payload = ValueOf<typeof payload>;
 export type Entry = ValueOf<typeof entry>;
 export type Receipt = ValueOf<typeof receipt>;
+/** The failure of the op with index `op`. `code` is the contract's error code if the cause is `REJECTED`, and otherwise 0. */
+export type CallFailure = ValueOf<typeof callFailure>;
+/** A contract's ABI version, the SHA-256 and size of its module, and the account that may upgrade it. */
+export type Descriptor = ValueOf<typeof descriptor>;
 export type ListProof = ValueOf<typeof listProof>;
 export type StateProof = ValueOf<typeof stateProof>;
 export type PortableStateProof = ValueOf<typeof portableStateProof>;

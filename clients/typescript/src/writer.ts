@@ -1,10 +1,12 @@
-// Signing and submission for locks and prefix deletion. Unlike `submit`, a call can be cancelled and bounds each node's time.
+// Signing and submission for locks, prefix deletion and contracts. Unlike `submit`, a call can be cancelled and bounds each node's time.
 
 import type { Bytes } from "./bytes.js";
-import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, WitanClient } from "./client.js";
+import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, type WitanClient } from "./client.js";
+import { isContractOp } from "./contract-ops.js";
 import { TransportError, WitanError } from "./errors.js";
+import { estimateOps } from "./estimate.js";
 import type { SecretKey } from "./keys.js";
-import { type Lifetimes, fromAnyNode, lifetimes } from "./requests.js";
+import { type Lifetimes, type Nodes, clientsOf, fromAnyNode, lifetimes } from "./requests.js";
 import { ERROR_CODES } from "./rpc-types.js";
 import { type CheckInput, type OpInput, sign, transaction } from "./transaction.js";
 import { OutcomeUnknownError, UpdateFailedError } from "./update.js";
@@ -25,18 +27,11 @@ export interface Timing {
   firstTimeoutMs?: number;
 }
 
-export type Nodes = readonly (string | WitanClient)[];
-
 export const WRITER_OPTIONS: (keyof WriterOptions)[] = [...CLIENT_OPTIONS, "chain", "signer", "signal"];
 const NODE_TIMEOUT_MS = 5_000;
 /** The time for which a submission is still retried after its transaction's lifetime. */
 const GRACE_MS = 10_000;
 const REFUSALS: number[] = [ERROR_CODES.Rejected, ERROR_CODES.BadParameter, ERROR_CODES.Unauthorized];
-
-export function clientsOf(nodes: Nodes, options: ClientOptions): WitanClient[] {
-  if (nodes.length === 0) throw new RangeError("expected at least one node");
-  return nodes.map((node) => (typeof node === "string" ? new WitanClient(node, options) : node));
-}
 
 /** The reason for which an executed transaction had no effect; empty for any other error. */
 export function reasonOf(error: unknown): string {
@@ -76,11 +71,13 @@ export class Writer {
   }
 
   /** Commits a transaction. Retries send the same bytes, so it executes at most once. */
-  async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "applied" = "committed", { expiresAtMs, firstTimeoutMs = Infinity }: Timing = {}): Promise<Answer<"tx_submit">> {
+  async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "sealed" | "applied" = "committed", { expiresAtMs, firstTimeoutMs = Infinity }: Timing = {}): Promise<Answer<"tx_submit">> {
     const { chain, signer } = this.#identity;
+    const input = { chain, signer: signer.address, checks, ops };
+    input.ops = await estimateOps(input, (params) => this.ask((client, options) => client.call("contract_estimate", params, options)));
     const { defaultMs } = await this.lifetimes();
     expiresAtMs ??= Date.now() + defaultMs;
-    const signed = sign(transaction({ chain, signer: signer.address, checks, ops, expiresAtMs }), signer);
+    const signed = sign(transaction({ ...input, expiresAtMs }), signer);
     let mayBeTaken = false;
     const submit = async (client: WitanClient, options: CallOptions) => {
       const timeoutMs = Math.min(this.#call.timeoutMs, firstTimeoutMs);
@@ -99,6 +96,10 @@ export class Writer {
       throw mayBeTaken ? new OutcomeUnknownError(signed, error) : error;
     });
     if (outcome.status !== "committed") throw new UpdateFailedError(outcome);
+    if ((outcome.result?.calls ?? []).length !== ops.filter(isContractOp).length) {
+      // Any other error would tell the caller that nothing was applied.
+      throw new OutcomeUnknownError(signed, new TransportError("the node did not report the results of the contract ops"));
+    }
     return outcome;
   }
 }

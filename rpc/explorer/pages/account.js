@@ -1,10 +1,12 @@
-// An account: what it has, and its transactions.
+// An account or a contract: what it has, and its transactions.
 
 import { html, useState } from "../vendor/preact.js";
+import { ERROR_CODES } from "../vendor/witan-client.js";
 import { call, calls } from "../lib/api.js";
 import { date, decimal, listed } from "../lib/format.js";
 import { usePoll } from "../lib/store.js";
 import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx, outOfTouchRow } from "../lib/ui.js";
+import { RecentEvents, contractRows } from "./contract.js";
 import { Outcome } from "./transaction.js";
 
 const LOOK_MS = 3000;
@@ -37,20 +39,25 @@ export function Account({ about: [account] }) {
   const cursor = cursors.at(-1);
   const state = usePoll(async (signal) => {
     const params = { account, limit: PAGE, ...(cursor && { cursor }) };
-    const [balance, list] = await calls([{ method: "state_account", params: { account } }, { method: "tx_list", params }], { signal });
+    const [balance, list, contract] = await calls([
+      { method: "state_account", params: { account } }, { method: "tx_list", params }, { method: "contract_get", params: { contract: account } },
+    ], { signal });
     if (balance instanceof Error) throw balance;
-    return { balance, list };
+    return { balance, list, ...(contract instanceof Error ? { lookupError: contract } : { contract }) };
   }, cursor ? 0 : LOOK_MS, [account, cursor]);
-  return html`<${Heading} sub=${html`<span class="mono whole">${account}<${Copy} text=${account} /></span>`}>Account</${Heading}>
-    <${Asked} state=${state}>${({ balance, list }) => html`
+  return html`<${Heading} sub=${html`<span class="mono whole">${account}<${Copy} text=${account} /></span>`}>${state.data?.contract ? "Contract" : "Account"}</${Heading}>
+    <${Asked} state=${state}>${({ balance, list, contract, lookupError }) => html`
       <${Card}><div class="big"><span class="num" data-testid="balance">${decimal(balance.balance)}</span> <span class="faint">balance</span></div>
-        <${Facts} rows=${[
+        <${Facts} testid="account-facts" rows=${[
+          ...(contract ? contractRows(contract) : []),
+          lookupError && lookupError.code !== ERROR_CODES.NotFound && ["Contract", html`<span class="faint">unknown: ${lookupError.message}</span>`],
           ["Stored in", html`<${Group} id=${balance.group} />`],
           ["As of", html`<${BlockRef} group=${balance.group} height=${balance.height} />`],
           outOfTouchRow(balance),
         ]} />
       </${Card}>
-      <${Card} title="Transactions" side=${html`<span class="faint">signed by or paid to this account, newest first</span>`}>
+      ${contract && !(list instanceof Error) && html`<${RecentEvents} contract=${account} transactions=${list.items} />`}
+      <${Card} title="Transactions" side=${html`<span class="faint">${contract ? "that use or pay this contract" : "signed by or paid to this account"}, newest first</span>`}>
         ${list instanceof Error ? html`<${Failure} error=${list} />` : html`<${Missing} covered=${list.at} />
           <${Table} head=${["Transaction", "Outcome", "Role", "Block", "Block time"]} rows=${transactionRows(list.items)}
             keys=${list.items.map((tx) => tx.txId + tx.role)} empty="No transactions found on this node." testid="account-transactions" />

@@ -9,6 +9,7 @@ import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { AccountName, Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
+import { CallResults, FailedCall, contractOpCells, isCallResult, isContractOp } from "./calls.js";
 import { Swimlanes } from "./swimlanes.js";
 
 const LOOK_MS = 700;
@@ -113,7 +114,10 @@ function bounds({ min, max }) {
   return [lower, upper].filter(Boolean).join(", ");
 }
 
-function opRow(op, block) {
+const marked = (name, hasFailed) => (hasFailed ? html`${name} <${Badge} kind="bad">failed</${Badge}>` : name);
+
+function opRow(op, block, hasFailed) {
+  if (isContractOp(op)) return [marked(op.op, hasFailed), ...contractOpCells(op, block.signed.signer)];
   if (op.change?.action) return actionRow(op.change, block);
   const key = op.key && html`<${KeyName} hex=${op.key} />`;
   switch (op.op) {
@@ -133,7 +137,7 @@ function checkRow(check, hasFailed) {
     : check.check === "version" ? html`<span class="num">${decimal(check.version)}</span>`
     : check.bound !== undefined ? html`<span class="num">${decimal(check.bound)}</span>`
     : check.check === "balance" ? html`at least <span class="num">${decimal(check.atLeast)}</span>` : "";
-  return [hasFailed ? html`${check.check} <${Badge} kind="bad">failed</${Badge}>` : check.check, about, value];
+  return [marked(check.check, hasFailed), about, value];
 }
 
 function Contents({ found, tx }) {
@@ -150,7 +154,7 @@ function Contents({ found, tx }) {
     <h3>Checks</h3>
     <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map((check, index) => checkRow(check, index === failedCheck))} testid="checks" empty="No checks: the transaction is unconditional." />
     <h3>Operations</h3>
-    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op) => opRow(op, found))} empty="None." testid="ops" />`;
+    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op, index) => opRow(op, found, index === tx.result?.failedCall?.op))} empty="None." testid="ops" />`;
 }
 
 function Proof({ tx }) {
@@ -159,12 +163,15 @@ function Proof({ tx }) {
   const state = usePoll(async (signal) => {
     if (!ready) return undefined;
     const { proof } = await call("tx_get", { txId: tx.txId, prove: true }, { signal });
-    return judge((verifier) => verifier.verifyOutcome(proof, tx.txId));
+    return judge((verifier) => verifier.verifyCalls({ ...tx, proof }, tx.txId));
   }, 0, [tx.txId, ready]);
   if (!ready) return html`<p class="empty">${tx.status === "expired" ? "An expired transaction has no receipt to prove." : "It can be proved once it is finished and sealed in every group."}</p>`;
   const failedCheck = state.data?.verified.receipt.outcome.failedCheck;
-  return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${
+  const { calls: results = [], failedCall } = state.data?.verified ?? {};
+  return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint" data-testid="proved-outcome">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${
     failedCheck === undefined ? "" : ` at the check with index ${failedCheck}`}${
+    failedCall ? ` at the op with index ${failedCall.op}, with ${failedCall.cause === "REJECTED" ? `error code ${failedCall.code}` : failedCall.cause}` : ""}${
+    results.length > 0 ? " with the contract results shown" : ""}${
     state.data.verified.parts.length > 0 ? `, and ${plural(state.data.verified.parts.length, "other group")} applied the decision` : ""}.</p>`}`;
 }
 
@@ -176,19 +183,22 @@ function Details({ tx, seen }) {
   const all = taken === undefined ? places : [...places, { group: taken.group, phase: "taken", height: taken.height }];
   const at = usePoll((signal) => times(all, signal), 0, [steps, taken?.height]);
   const across = (tx.phases?.length ?? 0) > 1;
+  const reads = (tx.result?.reads ?? []).filter((read) => !isCallResult(read));
   return html`<${Card} title="Lifecycle" side=${html`<${Outcome} status=${tx.status} reason=${tx.result?.reason} />`}><${Ladder} tx=${tx} />
       <${Facts} testid="tx-facts" rows=${[
         tx.group !== null && tx.group !== undefined && ["Decided by", html`<${Group} id=${tx.group} /> ${tx.height !== null && tx.height !== undefined && html`in block <${BlockRef} group=${tx.group} height=${tx.height} />`}`],
         tx.result?.reason && ["Reason", html`<code data-testid="reason">${tx.result.reason}</code>`],
         Number.isInteger(tx.result?.failedCheck) && ["Failed check", html`<span class="num" data-testid="failed-check">index ${tx.result.failedCheck}</span>`],
+        tx.result?.failedCall && ["Failed op", html`<${FailedCall} failure=${tx.result.failedCall} />`],
       ]} /></${Card}>
     ${across && html`<${Card} title="Two-phase commit" side=${html`<span class="faint">${plural(tx.phases.length, "group")}, the coordinator first</span>`}>
       <${Swimlanes} tx=${tx} seen=${seen} taken=${taken} times=${at.data ?? new Map()} /></${Card}>`}
     <div class="columns two">
       <${Card} title="Signed contents">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
       <div>
-        ${tx.result?.reads?.length > 0 && html`<${Card} title="Read results"><${Table} head=${["Key", "Value", "Version"]}
-          rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} /><${Expiry} ...${read} />`, html`<span class="num">${decimal(read.version)}${read.provisional && " (provisional)"}</span>`])} /></${Card}>`}
+        ${tx.result?.calls?.length > 0 && html`<${CallResults} results=${tx.result.calls} ops=${taken?.signed?.ops ?? []} />`}
+        ${reads.length > 0 && html`<${Card} title="Read results"><${Table} head=${["Key", "Value", "Version"]}
+          rows=${reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} /><${Expiry} ...${read} />`, html`<span class="num">${decimal(read.version)}${read.provisional && " (provisional)"}</span>`])} /></${Card}>`}
         <${Card} title="Proof"><${Proof} tx=${tx} /></${Card}>
       </div>
     </div>`;
