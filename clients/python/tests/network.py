@@ -44,11 +44,11 @@ class WithNetwork(unittest.TestCase):
         cls.key = SecretKey(network["accounts"][0]["secret"])
 
     @classmethod
-    def command(cls, *words):
+    def command(cls, *words, code=0):
         ran = subprocess.run(
             words, cwd=cls.folder, env=ENVIRONMENT, capture_output=True, text=True, timeout=DEADLINE_S, check=False
         )
-        assert ran.returncode == 0, f"{words} exited with {ran.returncode}:\n{ran.stdout}\n{ran.stderr}"
+        assert ran.returncode == code, f"{words} exited with {ran.returncode}:\n{ran.stdout}\n{ran.stderr}"
         return ran.stdout
 
     @classmethod

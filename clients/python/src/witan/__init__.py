@@ -2,7 +2,9 @@
 
 from .address import address_of, public_key_of
 from .blocking import Client, Lease, Scan, Subscription
+from .calls import CallResult, FailedCall
 from .client import AsyncClient
+from .contracts import ContractDescriptor, ContractEvent, ContractInfo, ContractKeys, QueryResult, contract_address
 from .entry import Entry
 from .errors import (
     ClockSkewError,
@@ -11,6 +13,7 @@ from .errors import (
     MissingEpochError,
     OutcomeUnknownError,
     ProofError,
+    QueryFailedError,
     RpcError,
     ScanExpiredError,
     TransactionFailedError,
@@ -28,8 +31,10 @@ from .ops import (
     AtLeast,
     AtMost,
     BalanceAtLeast,
+    Call,
     Check,
     Delete,
+    Deploy,
     Exists,
     Get,
     Op,
@@ -37,6 +42,7 @@ from .ops import (
     PutExpiring,
     Renew,
     Transfer,
+    Upgrade,
     ValueIs,
     VersionIs,
 )
@@ -64,15 +70,23 @@ __all__ = [
     "AtLeast",
     "AtMost",
     "BalanceAtLeast",
+    "Call",
+    "CallResult",
     "Change",
     "Check",
     "Client",
     "ClockSkewError",
     "ConflictError",
+    "ContractDescriptor",
+    "ContractEvent",
+    "ContractInfo",
+    "ContractKeys",
     "Delete",
+    "Deploy",
     "Entry",
     "EpochRecord",
     "Exists",
+    "FailedCall",
     "Get",
     "Lease",
     "MalformedError",
@@ -84,6 +98,8 @@ __all__ = [
     "ProofError",
     "Put",
     "PutExpiring",
+    "QueryFailedError",
+    "QueryResult",
     "Renew",
     "RpcError",
     "Scan",
@@ -95,6 +111,7 @@ __all__ = [
     "TransactionFailedError",
     "Transfer",
     "TransportError",
+    "Upgrade",
     "ValueIs",
     "VerifiedBlock",
     "VerifiedEntry",
@@ -105,6 +122,7 @@ __all__ = [
     "Wait",
     "WitanError",
     "address_of",
+    "contract_address",
     "public_key_of",
     "slot_of",
     "verify_signature",

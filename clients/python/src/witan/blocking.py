@@ -9,6 +9,7 @@ from ssl import SSLContext
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
 
 from .client import DEFAULT_RETRY_S, DEFAULT_TIMEOUT_S, AsyncClient
+from .contracts import ContractEvent
 from .entry import Entry
 from .keys import SecretKey
 from .lease import AsyncLease
@@ -69,6 +70,11 @@ class Client:
     sign = _blocking(AsyncClient.sign)
     submit = _blocking(AsyncClient.submit)
     status = _blocking(AsyncClient.status)
+    deploy_contract = _blocking(AsyncClient.deploy_contract)
+    upgrade_contract = _blocking(AsyncClient.upgrade_contract)
+    call_contract = _blocking(AsyncClient.call_contract)
+    query_contract = _blocking(AsyncClient.query_contract)
+    get_contract = _blocking(AsyncClient.get_contract)
     prove = _blocking(AsyncClient.prove)
     prove_slot = _blocking(AsyncClient.prove_slot)
     prove_outcome = _blocking(AsyncClient.prove_outcome)
@@ -137,6 +143,12 @@ class Client:
         return Subscription(
             self, self._loop.run(lambda: self._inner.watch(prefix, group=group, since=since, previous=previous))
         )
+
+    def watch_events(
+        self, contract: str, *, group: int | None = None, since: Iterable[Position] = ()
+    ) -> "Subscription[ContractEvent]":
+        """See `AsyncClient.watch_events`."""
+        return Subscription(self, self._loop.run(lambda: self._inner.watch_events(contract, group=group, since=since)))
 
     def subscribe(
         self, method: str, params: Mapping[str, Any] | None = None, *, since: Iterable[Position] = ()

@@ -2,19 +2,37 @@
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from ssl import SSLContext
 from typing import Any, Self, TypeVar
 
-from . import optimistic
+from . import estimate, optimistic
+from .address import public_key_of
+from .calls import FailedCall
+from .contracts import ContractEvent, ContractInfo, QueryResult, query_result_of
 from .entry import Entry, entries_of
-from .errors import MalformedError, ProofError
+from .errors import MalformedError, ProofError, QueryFailedError
 from .failover import Cluster
 from .governance import MAX_GRANTS, MAX_PROTECTED_PREFIXES
 from .keys import SecretKey
 from .lease import AsyncLease
 from .limits import MAX_OPS
 from .locks import DEFAULT_TTL_S, Locks
-from .ops import Check, Delete, Op, Put, PutExpiring, Renew, to_ttl_ms
+from .ops import (
+    Call,
+    Check,
+    Delete,
+    Deploy,
+    Op,
+    Put,
+    PutExpiring,
+    Renew,
+    Upgrade,
+    check_method,
+    is_incomplete,
+    to_ttl_ms,
+)
 from .outcome import Outcome
 from .parsing import from_decimal, from_hex, items, required, to_bytes, to_hex
 from .positions import Position
@@ -172,11 +190,21 @@ class AsyncClient:
     async def sign(
         self, ops: Iterable[Op], *, checks: Iterable[Check] = (), lifetime: float | None = None
     ) -> SignedTransaction:
-        """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less."""
+        """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less.
+
+        If contract operations leave `fuel` or `withdraw` unset, a node estimates them.
+        """
         signer = await self._signer()
         lifetime_ms, limit_ms = signer.lifetime_ms if lifetime is None else lifetime * 1000, signer.max_lifetime_ms
         if not 0 < lifetime_ms <= limit_ms:
             raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
+        checks, ops = tuple(checks), tuple(ops)
+        if any(map(is_incomplete, ops)):
+            # Signing the draft validates it. Its signature is never sent.
+            draft = signer.sign(checks, estimate.with_zeros(ops), time.time() * 1000 + lifetime_ms).transaction
+            ops = await self._read(
+                "contract_estimate", estimate.request_for(draft), partial(estimate.with_estimates, ops)
+            )
         return signer.sign(checks, ops, time.time() * 1000 + lifetime_ms)
 
     async def _signer(self) -> Signer:
@@ -212,6 +240,73 @@ class AsyncClient:
         strict read, the result is None. Raises `ConflictError` after `attempts` transactions, or like `submit`.
         """
         return await optimistic.update(self, keys, modify, attempts, wait)
+
+    async def deploy_contract(
+        self,
+        code: bytes,
+        input: str | bytes = b"",
+        *,
+        admin: str | None = None,
+        salt: int | None = None,
+        fuel: int | None = None,
+        wait: Wait = "applied",
+    ) -> Outcome:
+        """Submits a `Deploy`. The new address is `calls[0].contract` of the outcome. Raises like `submit`."""
+        op = Deploy(code, input, admin=admin, fuel=fuel)
+        return await self.transact([op if salt is None else replace(op, salt=salt)], wait=wait)
+
+    async def upgrade_contract(
+        self,
+        contract: str,
+        code: bytes,
+        input: str | bytes = b"",
+        *,
+        admin: str | None,
+        fuel: int | None = None,
+        wait: Wait = "applied",
+    ) -> Outcome:
+        """Submits an `Upgrade`. `admin` may sign the next one, and None makes the code final. Raises like `submit`."""
+        return await self.transact([Upgrade(contract, code, input, admin=admin, fuel=fuel)], wait=wait)
+
+    async def call_contract(
+        self,
+        contract: str,
+        method: str,
+        input: str | bytes = b"",
+        *,
+        deposit: int = 0,
+        withdraw: int | None = None,
+        fuel: int | None = None,
+        wait: Wait = "applied",
+    ) -> Outcome:
+        """Submits a `Call`. Its output and events are in `calls[0]` of the outcome. Raises like `submit`."""
+        op = Call(contract, method, input, deposit=deposit, withdraw=withdraw, fuel=fuel)
+        return await self.transact([op], wait=wait)
+
+    async def query_contract(
+        self, contract: str, method: str, input: str | bytes = b"", *, signer: str | None = None
+    ) -> QueryResult:
+        """Runs a method read-only on a node that hosts the contract's shard. Like a plain read, it may be stale.
+
+        The contract sees `signer`, by default the account of the client's key. Raises `QueryFailedError` if it fails.
+        """
+        public_key_of(contract)
+        check_method(method)
+        params = {"contract": contract, "method": method, "input": to_hex(input)}
+        if signer is not None:
+            params["signer"] = signer
+        elif self._key:
+            params["signer"] = self._key.address
+        result = await self._read("contract_query", params, query_result_of)
+        if isinstance(result, FailedCall):
+            raise QueryFailedError(method, result)
+        return result
+
+    async def get_contract(self, contract: str) -> ContractInfo:
+        """Reads a contract's descriptor and balance. Raises `RpcError` with the reason `NOT_FOUND` if there is none."""
+        public_key_of(contract)
+        parse = partial(ContractInfo.from_json, contract=contract)
+        return await self._read("contract_get", {"contract": contract}, parse)
 
     async def try_lock(
         self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S
@@ -253,6 +348,18 @@ class AsyncClient:
         if previous:
             params["previous"] = True
         return await AsyncSubscription(self._cluster, "state_subscribe", params, since, Change.from_json).open()
+
+    async def watch_events(
+        self, contract: str, *, group: int | None = None, since: Iterable[Position] = ()
+    ) -> AsyncSubscription[ContractEvent]:
+        """Follows a contract's events, from the next block or `since`. A node must host `group`, or all shards.
+
+        An event comes from the shard that decided its transaction, so events may arrive out of `sequence`.
+        """
+        public_key_of(contract)
+        params = {"contract": contract, **({} if group is None else {"group": group})}
+        parse = partial(ContractEvent.from_json, contract=contract)
+        return await AsyncSubscription(self._cluster, "contract_subscribeEvents", params, since, parse).open()
 
     async def subscribe(
         self, method: str, params: Mapping[str, Any] | None = None, *, since: Iterable[Position] = ()

@@ -90,6 +90,19 @@ class Blob(Codec):
         return reader.take(self.length.read(reader))
 
 
+class Text(Blob):
+    def write(self, value: Any) -> bytes:
+        if not isinstance(value, str):
+            raise TypeError(f"expected str, got {type(value).__name__}")
+        return super().write(value)
+
+    def read(self, reader: Reader) -> Any:
+        try:
+            return super().read(reader).decode()
+        except UnicodeDecodeError:
+            raise MalformedError("the text is not UTF-8") from None
+
+
 class List(Codec):
     def __init__(self, item: Any, limit: int) -> None:
         self.item, self.length = codec_of(item), Length(limit)

@@ -5,6 +5,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from .calls import FailedCall
     from .ops import Check
     from .outcome import Outcome
     from .transaction import SignedTransaction
@@ -90,20 +91,32 @@ class TransactionFailedError(WitanError):
     """A transaction failed, was aborted or expired. It had no effect and never will.
 
     `check` is the check that failed, or None. Identifying one of several needs protocol version 5.
+    `failed_call` has a contract's error code or the cause of its trap, or is None.
     """
 
     def __init__(self, outcome: "Outcome", checks: Sequence["Check"] = ()) -> None:
         index = outcome.failed_check
         where = "" if index is None else f" at checks[{index}]"
+        if call := outcome.failed_call:
+            where = f" at ops[{call.op}]: {call.message}"
         super().__init__(f"transaction {outcome.tx_id} had no effect: {outcome.reason or outcome.status}{where}")
         if outcome.reason == "CHECK_FAILED" and len(checks) == 1:
             index = 0
         self.outcome = outcome
+        self.failed_call = call
         self.check = checks[index] if index is not None and index < len(checks) else None
 
 
 class ConflictError(TransactionFailedError):
     """An update used all its attempts. `outcome` is that of the last one."""
+
+
+class QueryFailedError(WitanError):
+    """A contract's method failed in a query. `failed_call` has its error code or the cause of its trap."""
+
+    def __init__(self, method: str, failed_call: "FailedCall") -> None:
+        super().__init__(f"the query {method} failed: {failed_call.message}")
+        self.failed_call = failed_call
 
 
 class ClockSkewError(WitanError):

@@ -1,12 +1,14 @@
 """Operations and checks. To add one, declare its fields in wire order, append it to `Op` or `Check`, and export it."""
 
-from dataclasses import dataclass
+import re
+import secrets
+from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 from .address import Account
-from .codec import I128, U64, U128, Blob
+from .codec import I128, U64, U128, Blob, Int, Text
 from .governance import CHANGE
-from .limits import MAX_KEY_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES
+from .limits import MAX_CODE_BYTES, MAX_INPUT_BYTES, MAX_KEY_BYTES, MAX_METHOD_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES
 from .parsing import to_bytes
 
 
@@ -14,6 +16,13 @@ def to_ttl_ms(seconds: float) -> int:
     if not 1 <= seconds * 1000 <= MAX_TTL_MS:
         raise ValueError(f"a TTL must be 0.001 to {MAX_TTL_MS // 1000} seconds")
     return round(seconds * 1000)
+
+
+def check_method(name: str) -> None:
+    if len(name) > MAX_METHOD_BYTES or not re.fullmatch("[A-Za-z0-9][A-Za-z0-9_]*", name):
+        raise ValueError(
+            f"a method's name has 1 to {MAX_METHOD_BYTES} letters, digits and _, and does not start with _"
+        )
 
 
 @dataclass(frozen=True)
@@ -101,6 +110,71 @@ class AddBounded(Keyed):
     max: I128 = 2**127 - 1
 
 
+_Code = Annotated[bytes, Blob(MAX_CODE_BYTES)]
+_Input = Annotated[str | bytes, Blob(MAX_INPUT_BYTES)]
+# None has no encoding: a client's `sign` replaces it with an estimate.
+_Fuel = Annotated[int | None, Int(8)]
+_Withdrawal = Annotated[int | None, Int(16)]
+
+
+def _normalize(op: "ContractOp") -> None:
+    if not isinstance(op, Call) and not isinstance(op.code, bytes):
+        raise TypeError(f"code must be the bytes of a WebAssembly module, not {type(op.code).__name__}")
+    object.__setattr__(op, "input", to_bytes(op.input))
+
+
+@dataclass(frozen=True)
+class Deploy:
+    """Creates a contract at `contract_address(signer, salt)`, and passes `input` to its `_init`.
+
+    Only `admin` may upgrade it. The default salt is random, and a client estimates `fuel` if it is None.
+    """
+
+    salt: U64 = field(default_factory=lambda: secrets.randbits(64), kw_only=True)
+    code: _Code = field(repr=False)
+    admin: Account | None = field(default=None, kw_only=True)
+    input: _Input = b""
+    fuel: _Fuel = field(default=None, kw_only=True)
+
+    def __post_init__(self) -> None:
+        _normalize(self)
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    """Replaces a contract's code and admin, and passes `input` to the new `_migrate`. Only the admin may sign it.
+
+    `admin` has no default, because None makes the code final. A client estimates `fuel` if it is None.
+    """
+
+    contract: Account
+    code: _Code = field(repr=False)
+    admin: Account | None = field(kw_only=True)
+    input: _Input = b""
+    fuel: _Fuel = field(default=None, kw_only=True)
+
+    def __post_init__(self) -> None:
+        _normalize(self)
+
+
+@dataclass(frozen=True)
+class Call:
+    """Runs a method. `deposit` moves from the signer to the contract, which must pay the signer exactly `withdraw`.
+
+    A client estimates `fuel` and `withdraw` if they are None.
+    """
+
+    contract: Account
+    method: Annotated[str, Text(MAX_METHOD_BYTES)]
+    input: _Input = b""
+    fuel: _Fuel = field(default=None, kw_only=True)
+    deposit: U128 = field(default=0, kw_only=True)
+    withdraw: _Withdrawal = field(default=None, kw_only=True)
+
+    def __post_init__(self) -> None:
+        _normalize(self)
+
+
 @dataclass(frozen=True)
 class Absent(Keyed):
     """Passes if the key has no value."""
@@ -145,6 +219,12 @@ class AtMost(Keyed):
     bound: I128
 
 
+ContractOp = Deploy | Upgrade | Call
 # A member's position is its tag on the wire.
-Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded
+Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded | Deploy | Upgrade | Call
 Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast | AtLeast | AtMost
+
+
+def is_incomplete(op: Op) -> bool:
+    """Whether it needs an estimate before it can be signed."""
+    return isinstance(op, ContractOp) and (op.fuel is None or (isinstance(op, Call) and op.withdraw is None))

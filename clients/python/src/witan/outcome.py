@@ -4,6 +4,7 @@ import re
 from dataclasses import dataclass
 from typing import Self
 
+from .calls import CallResult, FailedCall, results_in
 from .entry import Entry
 from .errors import MalformedError
 from .limits import MAX_CHECKS, MAX_OPS
@@ -22,6 +23,7 @@ class Outcome:
     """`group` and `height` name the deciding block, and `reads` has the results of the `Get` operations.
 
     `failed_check` is the index of a check that failed. Protocol version 5 records it if there are several checks.
+    `calls` has the results of the contract operations, which are also among `reads`, and `failed_call` their failure.
     """
 
     tx_id: str
@@ -33,6 +35,8 @@ class Outcome:
     sealed: bool = False
     applied: bool = False
     failed_check: int | None = None
+    calls: tuple[CallResult, ...] = ()
+    failed_call: FailedCall | None = None
 
     @classmethod
     def from_json(cls, view: object, tx_id: str) -> Self:
@@ -44,16 +48,20 @@ class Outcome:
             raise MalformedError("invalid transaction status")
         if failed_check is not None and not 0 <= failed_check < MAX_CHECKS:
             raise MalformedError("the index of the failed check is out of range")
+        reads = tuple(map(Entry.from_json, items(result, "reads", MAX_OPS)))
+        failed_call = optional(result, "failedCall", dict)
         return cls(
             tx_id=tx_id,
             status=status,
             reason=reason,
-            reads=tuple(map(Entry.from_json, items(result, "reads", MAX_OPS))),
+            reads=reads,
             group=optional(view, "group", int),
             height=optional(view, "height", int),
             sealed=required(view, "sealed", bool),
             applied=required(view, "applied", bool),
             failed_check=failed_check,
+            calls=results_in(reads),
+            failed_call=None if failed_call is None else FailedCall.from_json(failed_call),
         )
 
     @property

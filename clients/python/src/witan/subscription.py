@@ -15,7 +15,13 @@ from .parsing import items, optional, required
 from .positions import Position, later, missing_positions, to_json, without_ends
 from .transport import PING_INTERVAL_S, Node, Stream
 
-_METHODS = ("chain_subscribeBlocks", "state_subscribe", "tx_subscribe", "consensus_subscribe")
+_METHODS = (
+    "chain_subscribeBlocks",
+    "state_subscribe",
+    "tx_subscribe",
+    "contract_subscribeEvents",
+    "consensus_subscribe",
+)
 
 T = TypeVar("T")
 

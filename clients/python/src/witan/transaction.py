@@ -6,8 +6,21 @@ from typing import Annotated, Self
 from .address import Account, public_key_of
 from .codec import U64, Hash, Signature, decode, encode, sha256
 from .keys import SecretKey, domain, verify_signature
-from .limits import MAX_CHECKS, MAX_OPS, MAX_TRANSACTION_BYTES, MAX_TTL_MS
-from .ops import AddBounded, Approve, Check, Get, Keyed, Op, PutExpiring, Renew
+from .limits import MAX_CHECKS, MAX_CONTRACT_OPS, MAX_FUEL, MAX_OPS, MAX_TRANSACTION_BYTES, MAX_TTL_MS
+from .ops import (
+    AddBounded,
+    Approve,
+    Call,
+    Check,
+    ContractOp,
+    Get,
+    Keyed,
+    Op,
+    PutExpiring,
+    Renew,
+    check_method,
+    is_incomplete,
+)
 from .parsing import to_bytes, to_hex
 
 
@@ -30,6 +43,7 @@ class Transaction:
         if key.address != self.signer:
             raise ValueError("the key does not belong to the transaction's signer")
         self._check_form()
+        self._check_contract_ops()
         # Decoding takes a copy, so a caller that later changes an argument cannot change what is resubmitted.
         return SignedTransaction.from_bytes(encode(self) + key.sign(self.signing_bytes()))
 
@@ -49,6 +63,24 @@ class Transaction:
         for key in (to_bytes(op.key) for op in self.ops if isinstance(op, Keyed) and not isinstance(op, Get)):
             if key.startswith(b"@") and (not key.startswith(own) or key == own + b"balance"):
                 raise ValueError("only its account may write a key under @<account>/, and only transfers a balance")
+
+    def _check_contract_ops(self) -> None:
+        ops = [op for op in self.ops if isinstance(op, ContractOp)]
+        if len(ops) > MAX_CONTRACT_OPS:
+            raise ValueError(
+                f"the transaction has {len(ops)} contract operations, above the limit of {MAX_CONTRACT_OPS}"
+            )
+        if ops and len(self.ops) + len(ops) > MAX_OPS:
+            raise ValueError(f"a contract operation counts twice towards the limit of {MAX_OPS} operations")
+        for op in ops:
+            if is_incomplete(op):
+                raise ValueError("set fuel and withdraw, or sign with a client, which estimates them")
+            # The encoding rejects wrong types with the field's name.
+            encode(op)
+            if isinstance(op, Call):
+                check_method(op.method)
+        if (fuel := sum(op.fuel or 0 for op in ops)) > MAX_FUEL:
+            raise ValueError(f"the transaction declares {fuel} fuel, above the limit of {MAX_FUEL}")
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from ..calls import CallResult, FailedCall
 from ..entry import Entry
 from ..governance import Engine
 from ..transaction import Transaction
@@ -50,7 +51,7 @@ class VerifiedOutcome:
     """How a transaction ended: `committed`, `failed` or `aborted`.
 
     `block` decided it, and each other shard had applied the decision by its block in `parts`. `transaction` is None if
-    the proof omits it. `failed_check` is as in `Outcome`.
+    the proof omits it. `failed_check`, `calls` and `failed_call` are as in `Outcome`.
     """
 
     status: str
@@ -61,6 +62,8 @@ class VerifiedOutcome:
     parts: tuple[VerifiedBlock, ...]
     document: dict[str, Any] = field(repr=False, compare=False)
     failed_check: int | None = None
+    calls: tuple[CallResult, ...] = ()
+    failed_call: FailedCall | None = None
 
     @property
     def trust(self) -> Trust:

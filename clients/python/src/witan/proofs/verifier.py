@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Self, TypeVar
 
+from ..calls import FailedCall, result_owner, results_in
 from ..codec import decode, encode
 from ..entry import Entry, StoredEntry
 from ..errors import MalformedError, ProofError
@@ -13,6 +14,7 @@ from ..ops import Get
 from ..parsing import from_hex, items, required, to_bytes, to_hex
 from ..transaction import SignedTransaction
 from . import merkle, wire
+from .claims import check_calls
 from .epochs import MAX_EPOCHS, ROOT, Epochs
 from .genesis import read_genesis
 from .links import RecentLinks
@@ -37,8 +39,9 @@ class Verifier:
     """Verifies proofs against a parsed genesis.json, which must come from a trusted source. It makes no requests.
 
     A proof is its bytes, their 0x hex, a `{format, bytes}` object, or a document with that object in `proof`. Of a
-    document, only `proof`, `epochLinks` and `epochProofs` are read, so rely on the result and not on its other fields.
-    Methods raise `ProofError` or `MalformedError`. A verifier is not thread-safe.
+    document, only `proof`, `epochLinks`, `epochProofs` and an outcome's `calls` and `failedCall` are checked, so rely
+    on the result and not on its other fields. Methods raise `ProofError` or `MalformedError`. A verifier is not
+    thread-safe.
     """
 
     def __init__(self, genesis: Mapping[str, Any]) -> None:
@@ -142,8 +145,14 @@ class Verifier:
         status, reason, reads = _result_of(receipt)
         if parts and not (transaction and all(isinstance(op, Get) for op in transaction.ops)):
             # A participant reports its reads before it writes, and the proof does not show which shard holds a key.
-            reads = tuple(replace(read, provisional=read.type is not None) for read in reads)
-        return VerifiedOutcome(status, reason, reads, transaction, block, parts, document, failed_check)
+            reads = tuple(replace(read, provisional=read.type is not None and not result_owner(read)) for read in reads)
+        calls, failed_call = results_in(reads), _failed_call_of(receipt)
+        proved = VerifiedOutcome(
+            status, reason, reads, transaction, block, parts, document, failed_check, calls, failed_call
+        )
+        if isinstance(proof, Mapping):
+            check_calls(proof, proved)
+        return proved
 
     def learn_epoch(self, proof: Proof, *, expected: tuple[int, int] | None = None) -> wire.EpochRecord:
         """Verifies an epoch proof, optionally for an expected (group, epoch), and then accepts that epoch's seals."""
@@ -251,6 +260,14 @@ def _result_of(receipt: wire.Receipt) -> tuple[str, str | None, tuple[Entry, ...
         return status, None, tuple(Entry.from_stored(read.key, read.entry) for read in detail)
     if status == "aborted":
         return status, detail.value if detail.name == "participant" else detail.name, ()
-    if status == "checkFailed":
-        return "aborted" if detail["aborted"] else "failed", "CHECK_FAILED", ()
+    if status in ("checkFailed", "callFailed"):
+        reason = "CHECK_FAILED" if status == "checkFailed" else "CALL_FAILED"
+        return "aborted" if detail["aborted"] else "failed", reason, ()
     return status, detail, ()
+
+
+def _failed_call_of(receipt: wire.Receipt) -> FailedCall | None:
+    status, detail = receipt.result
+    if status != "callFailed":
+        return None
+    return FailedCall(detail["op"], detail["cause"], detail["code"] if detail["cause"] == "REJECTED" else None)

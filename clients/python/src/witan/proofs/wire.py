@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 from typing import Annotated, Literal
 
+from ..calls import CAUSES
 from ..codec import (
     BOOL,
     U8,
@@ -47,6 +48,7 @@ FAILURE = Tag(
     "QUOTA_EXCEEDED",
     "OUT_OF_BOUNDS",
     "KEY_ABSENT",
+    "CALL_FAILED",
 )
 _ABORT = Choice(CONFLICT=Fields(), DEADLINE=Fields(), participant=FAILURE)
 
@@ -146,7 +148,11 @@ class Read:
 
 
 RESULT = Choice(
-    committed=List(Read, MAX_OPS), failed=FAILURE, aborted=_ABORT, checkFailed=Fields(check=U8, aborted=BOOL)
+    committed=List(Read, MAX_OPS),
+    failed=FAILURE,
+    aborted=_ABORT,
+    checkFailed=Fields(check=U8, aborted=BOOL),
+    callFailed=Fields(op=U8, cause=Tag(*CAUSES), code=U32, aborted=BOOL),
 )
 
 
