@@ -1,5 +1,6 @@
-"""Checks that balances add up to genesis, that each account matches its transfers, and that no ID was executed twice.
+"""Checks that balances add up to genesis, that each account matches its payments, and that no ID was executed twice.
 
+Payments are transfers, and the deposits and withdrawals of contract calls.
 Its output is the total, and one line for each violation.
 """
 
@@ -20,7 +21,8 @@ def map(record: dict[str, Any]) -> Iterator[tuple[Key, Amounts]]:
     elif record["table"] == "transactions":
         yield ("id", record["id"]), (1, 0)
         for op in record["ops"] if record["status"] == "committed" else ():
-            if op["kind"] == "transfer":
+            # A call's amount is its deposit minus its withdrawal, so it can be negative.
+            if op["kind"] in ("transfer", "call"):
                 yield ("account", record["signer"]), (0, -int(op["amount"]))
                 yield ("account", op["account"]), (0, int(op["amount"]))
     elif record["type"] == "balance":
