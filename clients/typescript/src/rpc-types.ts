@@ -2982,6 +2982,24 @@ export interface Methods {
     result: boolean;
   };
   /**
+   * Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be missed.
+   */
+  consensus_subscribe: {
+    params: {
+      /** One group. Default: all hosted groups. */
+      group?: GroupId;
+    };
+    result: string;
+  };
+  /** Ends a subscription that consensus_subscribe started on this connection. */
+  consensus_unsubscribe: {
+    params: {
+      /** The subscription's id. */
+      subscription: string;
+    };
+    result: boolean;
+  };
+  /**
    * Streams a contract's events, each from the block that decided its transaction. Those that different shards decided
    * can arrive out of order; sequence orders them.
    */
@@ -3002,24 +3020,6 @@ export interface Methods {
   };
   /** Ends a subscription that contract_subscribeEvents started on this connection. */
   contract_unsubscribeEvents: {
-    params: {
-      /** The subscription's id. */
-      subscription: string;
-    };
-    result: boolean;
-  };
-  /**
-   * Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be missed.
-   */
-  consensus_subscribe: {
-    params: {
-      /** One group. Default: all hosted groups. */
-      group?: GroupId;
-    };
-    result: string;
-  };
-  /** Ends a subscription that consensus_subscribe started on this connection. */
-  consensus_unsubscribe: {
     params: {
       /** The subscription's id. */
       subscription: string;
