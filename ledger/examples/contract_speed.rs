@@ -24,6 +24,7 @@ const SIGNER: Account = Account(PublicKey([7; 32]));
 /// Each kind of work, with the items that it needs and the body of its loop.
 const LOOPS: &[(&str, &str, &str)] = &[
     ("empty loop", "", ""),
+    ("nested empty loops", "", "(loop) (loop (loop))"),
     ("arithmetic", "", "(local.set $x (i64.rotl (i64.mul (local.get $x) (i64.const 31)) (local.get $x)))"),
     ("division", "", "(local.set $x (i64.div_u (i64.const -1) (i64.or (local.get $x) (i64.const 3))))"),
     (

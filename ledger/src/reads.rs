@@ -21,6 +21,7 @@ use crate::tables::locks::{HeldLock, Holder, Mode};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Bound, RangeBounds as _};
+use witan_types::contract::descriptor_key_of;
 use witan_types::{Epoch, GroupId, Height, Key, TxId};
 
 /// The shards from which a node can read.
@@ -80,18 +81,30 @@ impl<'a> ShardState<'a> {
         channels.consumed(other) > source.state.channels().sent(own) && channels.fence(other) >= source.epoch
     }
 
-    /// The locks in a range. Each key that a prepared contract op writes counts as write-locked, since the lock on its
-    /// descriptor stands for that.
+    fn locks_on(&self, key: &Key) -> Vec<HeldLock<'a>> {
+        let only = |key| (Bound::Included(key), Bound::Included(key));
+        let guard = key.0.starts_with(b"@/").then(|| descriptor_key_of(key).unwrap_or_else(|| key.clone()));
+        let guards = guard.iter().flat_map(|descriptor| self.state.locks().locks_in(only(descriptor)));
+        self.locks_with(only(key), guards.map(|lock| lock.holder.id))
+    }
+
     fn locks_in(&self, range: (Bound<&Key>, Bound<&Key>)) -> Vec<HeldLock<'a>> {
+        self.locks_with(range, self.state.effects().iter().map(|(id, _)| *id))
+    }
+
+    /// The locks in a range. Each key that the contract ops of these transactions write counts as write-locked, since
+    /// the lock on its descriptor stands for that.
+    fn locks_with(
+        &self,
+        range: (Bound<&Key>, Bound<&Key>),
+        callers: impl Iterator<Item = TxId>,
+    ) -> Vec<HeldLock<'a>> {
         let mut locks: Vec<HeldLock<'a>> = self.state.locks().locks_in(range).collect();
-        let may_reach_contracts =
-            !matches!(range, (Bound::Included(key), Bound::Included(_)) if !key.0.starts_with(b"@/"));
-        if may_reach_contracts && !self.state.group().planted.is(PlantedFault::ReadsIgnoreEffects) {
-            for (id, effects) in self.state.effects().iter() {
-                let holder = Holder { id: *id, attempt: 0 };
-                let lock = |key| HeldLock { key, mode: Mode::Write, holder, taken_at_ms: 0 };
-                locks.extend(effects.keys().filter(|key| range.contains(*key)).map(lock));
-            }
+        for id in callers.filter(|_| !self.state.group().planted.is(PlantedFault::ReadsIgnoreEffects)) {
+            let written = self.state.effects().get(&id).into_iter().flat_map(|effects| effects.keys());
+            let lock =
+                |key| HeldLock { key, mode: Mode::Write, holder: Holder { id, attempt: 0 }, taken_at_ms: 0 };
+            locks.extend(written.filter(|key| range.contains(*key)).map(lock));
         }
         locks
     }

@@ -4,7 +4,7 @@ use crate::error::ModuleError;
 use crate::program::Program;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use witan_types::Hash;
+use witan_types::{Hash, sha256};
 
 /// The maximum size of the cached modules, which is more than a block can load. Compiled, they take several times as much.
 const MAX_BYTES: usize = 2 * 1024 * 1024;
@@ -56,7 +56,7 @@ impl CodeCache {
     /// Returns the program with this hash. If it is not cached, `code` supplies its module.
     ///
     /// # Errors
-    /// If that module is not a valid contract.
+    /// If that module has another hash, or is not a valid contract.
     pub fn load(&self, hash: Hash, code: impl FnOnce() -> Vec<u8>) -> Result<Arc<Program>, ModuleError> {
         {
             let mut programs = self.lock();
@@ -66,6 +66,9 @@ impl CodeCache {
             }
         }
         let code = code();
+        if sha256(&[&code]) != hash {
+            return Err(ModuleError::WrongHash);
+        }
         let program = Arc::new(Program::compile(&code)?);
         self.lock().insert(hash, Arc::clone(&program), code.len() + OVERHEAD_BYTES);
         Ok(program)

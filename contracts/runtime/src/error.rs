@@ -65,6 +65,9 @@ pub enum ModuleError {
         "it is too slow to compile for its size: build it with optimizations, or use fewer and larger functions"
     )]
     TooComplex,
+    /// The stored module is not the one that its descriptor names.
+    #[error("it does not have the expected hash: read it again")]
+    WrongHash,
 }
 
 impl From<wasmparser::BinaryReaderError> for ModuleError {

@@ -315,6 +315,11 @@ impl HostCall<'_, '_> {
         self.require_writable()?;
         let key = self.read_key(key, 1 + KEPT_BYTE)?;
         let value = value.map(|value| self.read(value, MAX_VALUE_BYTES, 1 + KEPT_BYTE)).transpose()?;
+        if value.is_none() {
+            // The ledger loads the value that a delete removes.
+            let stored = self.host.storage.get(&key);
+            self.charge(stored.map_or(0, |stored| stored.len()) as u64)?;
+        }
         self.host.completion.writes.insert(key, value);
         Ok(())
     }

@@ -37,11 +37,21 @@ impl Program {
     ///
     /// # Errors
     /// If it is not a valid contract.
+    ///
+    /// # Panics
+    /// If this node is out of memory.
     pub fn compile(code: &[u8]) -> Result<Program, ModuleError> {
         let Metered { bytes, imports, entries, instance_fuel } = meter(code)?;
         // An engine never frees code, so each program has its own.
-        let module =
-            Module::new(&engine(), bytes).map_err(|error| ModuleError::Invalid(error.to_string()))?;
+        let module = Module::new(&engine(), bytes).map_err(|error| {
+            // Wasmi does not export the type of this error.
+            let why = error.to_string();
+            assert!(
+                !why.contains("out of system memory"),
+                "the interpreter failed to compile a contract: {why}"
+            );
+            ModuleError::Invalid(why)
+        })?;
         Ok(Program { module, imports, entries, instance_fuel })
     }
 

@@ -2,7 +2,7 @@
 
 use super::sizes::{Earlier, loaded_keys, written_key};
 use super::{Cost, EntrySizes, LOAD_BUDGET};
-use crate::execute::fuel::TRANSACTION_FUEL;
+use crate::execute::fuel::{LARGE_FUEL, TRANSACTION_FUEL};
 use crate::execute::{MAX_RECEIPT_BYTES, PREPARE_BYTES, RECEIPT_BYTES};
 use crate::ledger::Ledger;
 use crate::model::transaction::Place;
@@ -63,8 +63,7 @@ impl Usage {
         self.payload += cost.bytes;
         self.receipts += cost.receipt;
         self.loaded += cost.loaded;
-        // A transaction that needs more has the block's fuel to itself.
-        self.fuel += cost.fuel.min(TRANSACTION_FUEL);
+        self.fuel += cost.fuel.min(LARGE_FUEL);
     }
 
     fn add_prepares(&mut self, transaction_bytes: usize, participants: &[GroupId]) {
@@ -140,7 +139,7 @@ impl<'a, S: Store> Budget<'a, S> {
         // What this block has loaded already is free in this block alone.
         let (loaded, fuel) = (stored.loaded.max(now.loaded), stored.fuel.max(now.fuel));
         *stored = stored.revised(Cost { loaded, fuel, is_cross_group: stored.is_cross_group, ..now });
-        let is_last = now.loaded > LAST_LOAD;
+        let is_last = now.loaded > LAST_LOAD || now.fuel > LARGE_FUEL;
         let participants = if stored.is_cross_group { self.participants(known) } else { Vec::new() };
         let mut used = self.used.clone();
         used.add(Cost { loaded: if is_last { 0 } else { now.loaded }, fuel: now.fuel, ..*stored });
@@ -151,14 +150,14 @@ impl<'a, S: Store> Budget<'a, S> {
         }
         self.used = used;
         self.note_writes(known);
-        let (_, modules) =
-            self.sizes.modules.fuel(self.ledger, &known.transaction, Some(&self.earlier.modules));
-        self.earlier.modules.extend(modules);
         if is_last {
             self.has_last = true;
             return Fit::Last;
         }
         self.note_loads(known, &mut Vec::new());
+        let (_, modules) =
+            self.sizes.modules.fuel(self.ledger, &known.transaction, Some(&self.earlier.modules));
+        self.earlier.modules.extend(modules);
         Fit::Yes
     }
 

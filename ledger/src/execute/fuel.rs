@@ -5,6 +5,8 @@ use witan_types::{Account, Hash};
 
 /// The fuel for a block's own transactions.
 pub const TRANSACTION_FUEL: u64 = 12_000_000;
+/// A transaction that needs more fits a block whose earlier ones have left this much. A leader puts it last.
+pub(crate) const LARGE_FUEL: u64 = 8_000_000;
 pub(super) const PREPARE_FUEL: u64 = 6_000_000;
 pub(super) const RETRY_FUEL: u64 = 2_000_000;
 
@@ -24,6 +26,8 @@ pub(super) struct Fuel {
     shared_limit: Option<u64>,
     used: u64,
     used_by: BTreeMap<Account, u64>,
+    /// Whether a part has exceeded half of a shared phase.
+    has_oversized: bool,
     /// The modules for which the block has paid.
     modules: BTreeSet<Hash>,
 }
@@ -31,7 +35,7 @@ pub(super) struct Fuel {
 impl Fuel {
     /// Starts a phase whose transactions no leader has queued fairly, so one signer gets only half of it.
     pub(super) fn start_shared(&mut self, limit: u64) {
-        (self.shared_limit, self.used) = (Some(limit), 0);
+        (self.shared_limit, self.used, self.has_oversized) = (Some(limit), 0, false);
         self.used_by.clear();
     }
 
@@ -43,14 +47,17 @@ impl Fuel {
         self.modules.contains(module)
     }
 
-    /// A transaction that is larger than its share still fits as the first, or it would starve.
+    /// One part in each phase may exceed its share, or it would starve.
     pub(super) fn has_room(&self, signer: &Account, fuel: u64) -> bool {
-        let fits = |used: u64, fuel: u64, limit: u64| used == 0 || fuel == 0 || used + fuel <= limit;
+        let used_by_signer = self.used_by.get(signer).copied().unwrap_or(0);
         match self.shared_limit {
-            None => fits(self.used, fuel, TRANSACTION_FUEL),
+            _ if fuel == 0 => true,
+            None => self.used + fuel.min(LARGE_FUEL) <= TRANSACTION_FUEL,
             Some(limit) => {
-                fits(self.used_by.get(signer).copied().unwrap_or(0), fuel, limit / 2)
-                    && fits(self.used, fuel.min(limit / 2), limit)
+                let counted = fuel.min(limit / 2);
+                used_by_signer + counted <= limit / 2
+                    && self.used + counted <= limit
+                    && (counted == fuel || !self.has_oversized)
             }
         }
     }
@@ -61,6 +68,7 @@ impl Fuel {
             None => self.used += demand.fuel,
             Some(limit) => {
                 self.used += demand.fuel.min(limit / 2);
+                self.has_oversized |= demand.fuel > limit / 2;
                 *self.used_by.entry(signer).or_default() += demand.fuel;
             }
         }

@@ -63,7 +63,7 @@ impl Draft {
             let (group, shard) = shards.iter().find(|(_, it)| serves(it)).ok_or(Obstacle::Unserved)?;
             draft.add_shard(*group, shard, true);
             draft.cut.owners.insert(key.clone(), *group);
-            for lock in shard.locks_in((Bound::Included(key), Bound::Included(key))) {
+            for lock in shard.locks_on(key) {
                 draft.add_lock((*group, shard), &lock, shards)?;
             }
         }

@@ -164,8 +164,8 @@ impl<'a> Meter<'a> {
 
     fn end_run(&mut self, next_tests_fuel: bool) -> Result<(), ModuleError> {
         let fuel = self.counters.fuel;
-        // A run of block ends is free: the blocks' starts have paid for them.
-        if self.price > 0 {
+        // A run of block ends is free: the blocks' starts have paid for them. A loop's test is not.
+        if self.price > 0 || self.tests_fuel {
             let price = I::I64Const((prices::RUN + self.price).cast_signed());
             emit(&mut self.output, &[I::GlobalGet(fuel), price, I::I64Sub, I::GlobalSet(fuel)]);
             self.work(prices::COMPILE_RUN)?;

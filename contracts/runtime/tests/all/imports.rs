@@ -112,6 +112,14 @@ fn the_largest_frames_nest_up_to_the_depth_limit() {
 }
 
 #[test]
+fn empty_loops_and_the_values_that_deletes_load_cost_fuel() {
+    let fuel = |body: &str| run(body).unwrap().fuel_used;
+    assert!(fuel(&"(loop)".repeat(100)) >= fuel("") + 800);
+    let delete = |pointer: u32| fuel(&format!("(call $delete (i32.const {pointer}) (i32.const 3))"));
+    assert_eq!(delete(0), delete(3) + "stored".len() as u64);
+}
+
+#[test]
 fn memory_grows_to_64_pages() {
     let grow = |pages: u32| {
         let body = format!(

@@ -123,4 +123,5 @@ fn the_cache_keeps_the_modules_that_were_used_last() {
     };
     assert!(!is_cached(0) && (1..50).all(|number| !is_cached(number) && is_cached(0)));
     assert_eq!([49, 1].map(is_cached), [true, false]);
+    assert_eq!(cache.load(sha256(&[]), || module(0)).unwrap_err(), ModuleError::WrongHash);
 }

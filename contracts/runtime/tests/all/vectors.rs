@@ -21,6 +21,7 @@ const CASES: &[(&str, &str, &str)] = &[
         "",
         "(loop $l (br_if $l (i32.ne (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const 100))))",
     ),
+    ("empty-loops", "", "(loop) (loop) (loop (loop))"),
     (
         "if-else",
         "",

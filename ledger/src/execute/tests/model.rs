@@ -27,20 +27,8 @@ fn attempt(
     if transaction.check_form().is_err() {
         return Err(FailureReason::ForbiddenKey);
     }
-    for check in &transaction.checks {
-        let holds = match check {
-            Check::Absent { key } => !state.contains_key(key),
-            Check::Exists { key } => state.contains_key(key),
-            Check::Value { key, value } => {
-                state.get(key).is_some_and(|entry| entry.value == Value::Bytes(value.clone()))
-            }
-            Check::Version { key, version } => state.get(key).map_or(0, |entry| entry.version.0) == *version,
-            Check::AtLeast { .. } | Check::AtMost { .. } => unreachable!("not in protocol version 1"),
-            Check::Balance { account, at_least } => balance(state, &Key::balance_of(account)) >= *at_least,
-        };
-        if !holds {
-            return Err(FailureReason::CheckFailed);
-        }
+    if !transaction.checks.iter().all(|check| holds(state, check)) {
+        return Err(FailureReason::CheckFailed);
     }
     let mut reads = Vec::new();
     for op in &transaction.ops {
@@ -95,6 +83,19 @@ fn attempt(
         }
     }
     Ok(reads)
+}
+
+fn holds(state: &State, check: &Check) -> bool {
+    match check {
+        Check::Absent { key } => !state.contains_key(key),
+        Check::Exists { key } => state.contains_key(key),
+        Check::Value { key, value } => {
+            state.get(key).is_some_and(|entry| entry.value == Value::Bytes(value.clone()))
+        }
+        Check::Version { key, version } => state.get(key).map_or(0, |entry| entry.version.0) == *version,
+        Check::AtLeast { .. } | Check::AtMost { .. } => unreachable!("not in protocol version 1"),
+        Check::Balance { account, at_least } => balance(state, &Key::balance_of(account)) >= *at_least,
+    }
 }
 
 fn set(state: &mut State, key: &Key, value: Value, version: Version) {

@@ -5,6 +5,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::encoded_length;
+use witan_types::contract::MAX_FUEL;
 use witan_types::{Key, Op, Signature, Transaction, Wire};
 
 /// The largest budget, which JSON numbers hold exactly.
@@ -13,6 +14,8 @@ pub(super) const MAX_BYTES_PER_MINUTE: u64 = 1 << 40;
 const OP_BYTES: usize = 256;
 /// History copies a list of up to 64 KiB once in 32 appends.
 const APPEND_BYTES: usize = 2_048;
+/// The declared fuel that is charged as one byte.
+const FUEL_PER_BYTE: u64 = 64;
 const MINUTE_MS: u128 = 60_000;
 
 /// A token bucket that holds one minute's bytes. Its balance can be negative, so any charge fits any rate.
@@ -35,7 +38,12 @@ impl OpenBudget {
 
     /// The part of a transaction's charge that does not depend on state.
     pub fn base_charge(transaction: &Transaction) -> usize {
-        let of_op = |op: &Op| if matches!(op, Op::Append { .. }) { APPEND_BYTES } else { OP_BYTES };
+        let of_op = |op: &Op| match op {
+            Op::Append { .. } => APPEND_BYTES,
+            _ => {
+                OP_BYTES + usize::try_from(op.fuel().unwrap_or(0).min(MAX_FUEL) / FUEL_PER_BYTE).unwrap_or(0)
+            }
+        };
         encoded_length(transaction)
             + size_of::<Signature>()
             + transaction.ops.iter().map(of_op).sum::<usize>()

@@ -223,9 +223,9 @@ fn grants_restrict_deployers_and_callers_separately() {
 }
 
 #[test]
-fn the_open_budget_is_charged_for_what_a_contract_writes() {
+fn the_open_budget_is_charged_for_fuel_and_for_what_a_contract_writes() {
     let (mut network, [a, ..]) = start(None);
-    network.enact(Action::SetOpenBudget { bytes_per_minute: 1_100 });
+    network.enact(Action::SetOpenBudget { bytes_per_minute: 1_100 + FUEL / 64 });
     network.until_settled();
     let mut empties = |method| {
         network.now_ms += 600_000;

@@ -5,8 +5,10 @@ use super::Holder;
 use super::mode::Mode;
 use crate::model::transaction::MAX_KEYS;
 use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::codec::bounded;
+use witan_types::contract::descriptor_key_of;
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{Key, TxId, Wire};
 
@@ -54,6 +56,8 @@ pub(super) struct Claims {
     by_age: BTreeMap<Age, Claim>,
     /// Who wants each key, and how, the oldest first.
     by_key: BTreeMap<Key, BTreeMap<Age, Mode>>,
+    /// By a contract's descriptor: who wants any key that it guards, with one such key.
+    by_contract: BTreeMap<Key, BTreeMap<Age, Key>>,
     ages: BTreeMap<TxId, u64>,
     changed: BTreeSet<TxId>,
     freed: BTreeSet<Key>,
@@ -89,6 +93,9 @@ impl Claims {
         self.ages.insert(age.id, age.since_ms);
         for (key, mode) in &claim.modes {
             self.by_key.entry(key.clone()).or_default().insert(age, *mode);
+            if let Some(descriptor) = descriptor_key_of(key) {
+                self.by_contract.entry(descriptor).or_default().entry(age).or_insert_with(|| key.clone());
+            }
         }
         self.by_age.insert(age, claim);
     }
@@ -100,6 +107,14 @@ impl Claims {
                 wishes.remove(age);
                 if wishes.is_empty() {
                     self.by_key.remove(key);
+                }
+            }
+            if let Some(Slot::Occupied(mut readers)) =
+                descriptor_key_of(key).map(|it| self.by_contract.entry(it))
+            {
+                readers.get_mut().remove(age);
+                if readers.get().is_empty() {
+                    readers.remove();
                 }
             }
         }
@@ -174,9 +189,13 @@ impl Claims {
         self.by_key.get(key).into_iter().flat_map(BTreeMap::keys).map(|age| age.id)
     }
 
-    /// The claimed keys from `first` on, in ascending order.
-    pub(super) fn keys_from(&self, first: &Key) -> impl Iterator<Item = &Key> {
-        self.by_key.range::<Key, _>(first..).map(|(key, _)| key)
+    /// A key that a descriptor guards and that a transaction older than `age` claims.
+    pub(super) fn older_guarded_key(&self, age: Age, descriptor: &Key) -> Option<&Key> {
+        self.by_contract
+            .get(descriptor)?
+            .range(..age)
+            .find(|(other, _)| other.id != age.id)
+            .map(|(_, key)| key)
     }
 
     /// The oldest claimant of `key` that is older than `age` and satisfies the predicate, which is called in order of age.

@@ -19,10 +19,14 @@ impl LockTable {
         if mode == Mode::Read {
             return conflict(&descriptor_key_of(key)?);
         }
-        guarded_prefixes(key).find_map(|prefix| {
-            let is_guarded = |key: &&Key| key.0.starts_with(&prefix.0);
-            let held = self.keys.range::<Key, _>(&prefix..).map(|(key, _)| key).take_while(is_guarded);
-            held.chain(self.claims.keys_from(&prefix).take_while(is_guarded)).find_map(conflict)
-        })
+        // Guarded keys are only ever locked for reading, so the first one stands for all.
+        let first_held = |prefix: Key| {
+            let first = self.keys.range::<Key, _>(&prefix..).next();
+            first.map(|(key, _)| key).filter(|key| key.0.starts_with(&prefix.0))
+        };
+        guarded_prefixes(key)
+            .find_map(first_held)
+            .or_else(|| self.claims.older_guarded_key(age, key))
+            .and_then(conflict)
     }
 }

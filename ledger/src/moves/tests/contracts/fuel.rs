@@ -74,3 +74,32 @@ fn a_leader_fills_blocks_by_fuel_and_a_flood_delays_no_put_or_small_call() {
     );
     assert!(network.block(1, list).deferred.is_empty());
 }
+
+#[test]
+fn a_transaction_above_a_blocks_fuel_goes_last_beside_small_calls() {
+    let (mut network, [a, ..]) = start(None);
+    let large = [0, 1].map(|filler| call(network.deploy(1, padded(MAX_CODE_BYTES, filler)), "read"));
+    let large = by_another(network.signed(large.into()));
+    let (mut sizes, mut mempool) = (EntrySizes::default(), Mempool::new(Limits::default()));
+    let small: Vec<_> = (0..200).map(|_| network.signed(vec![call(a, "read")])).collect();
+    for known in small.into_iter().chain([large.clone()]).map(IdentifiedTransaction::from) {
+        let cost = sizes.estimate(network.ledger(1), &known).unwrap();
+        mempool.admit(known, Origin::Local, cost).unwrap();
+    }
+    let wanted = Wanted { exclude: &|_| false, expensive: true };
+    let taken = mempool.select(&mut Budget::new(network.ledger(1), &mut sizes), &wanted);
+    assert!(taken.len() > 30 && taken.last().unwrap().id() == large.id());
+    assert!(
+        network.block(1, taken.iter().map(|it| SignedTransaction::clone(it)).collect()).deferred.is_empty()
+    );
+}
+
+#[test]
+fn only_one_prepare_of_a_block_exceeds_its_share() {
+    let (mut network, [_, a, _]) = start(None);
+    let (b, key) = (network.deploy(2, guest()), network.key(1, "k"));
+    let [first, second] = [a, b].map(|it| network.signed(vec![get(&key), heavy(it)]));
+    network.block(1, vec![first, by_another(second)]);
+    network.receive(2);
+    assert_eq!([a, b].map(|it| network.ledger(2).is_locked(&descriptor_key(&it))), [true, false]);
+}
