@@ -34,6 +34,16 @@ impl Contact {
         self.network.is_some()
     }
 
+    /// The other running nodes that may be asked.
+    pub(crate) fn others(&self) -> impl Iterator<Item = Client> {
+        let running = self.network.iter().flat_map(|network| {
+            network.description().nodes.iter().filter(|node| network.is_running(&node.name))
+        });
+        running
+            .filter(|node| node.rpc != self.node.url())
+            .filter_map(|node| Client::with_options(&node.rpc, &self.options).ok())
+    }
+
     /// Asks the node and, where it does not host what the question is about, one that does.
     ///
     /// # Errors

@@ -5,6 +5,7 @@ mod hosts;
 mod order;
 
 use crate::commands::contact::Contact;
+use crate::commands::outcome::describe_failed_call;
 use crate::commands::remote::{with_encoding, write_readable};
 use crate::commands::text;
 use crate::context::Context;
@@ -16,6 +17,7 @@ use order::Order;
 use serde::Serialize;
 use serde_json::Value;
 use std::cell::RefCell;
+use std::num::NonZeroU64;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use witan_rpc::client::Follow;
@@ -33,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const METHOD_NOT_FOUND: i32 = -32601;
 
 /// A line for people, and the same as JSON.
-type Line = (String, Value);
+pub(super) type Line = (String, Value);
 
 /// The blocks of a group, from a height or the next one on.
 ///
@@ -108,6 +110,9 @@ fn describe_status(status: &TxStatusView) -> String {
     if let Some(reason) = status.result.as_ref().and_then(|result| result.reason.as_ref()) {
         text += &format!(": {reason}");
     }
+    if let Some(failed) = status.result.as_ref().and_then(|result| result.failed_call.as_ref()) {
+        text += &format!(" (op {}: {})", failed.op, describe_failed_call(failed));
+    }
     if let (Some(group), Some(height)) = (status.group, status.height) {
         text += &format!(" in block {height} of group {group}");
     }
@@ -167,6 +172,28 @@ async fn follow<S: Follow>(
     request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
     order: Option<Order>,
     context: &Context,
+    line: impl FnMut(S::News) -> Result<Line, CliError>,
+) -> Result<(), CliError> {
+    print_until(None, group, request, order, context, line).await
+}
+
+/// Like [`follow`], but ends after `limit` lines.
+pub(super) async fn up_to<S: Follow>(
+    limit: Option<NonZeroU64>,
+    group: Option<GroupId>,
+    request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
+    context: &Context,
+    line: impl FnMut(S::News) -> Result<Line, CliError>,
+) -> Result<(), CliError> {
+    print_until(limit, group, request, None, context, line).await
+}
+
+async fn print_until<S: Follow>(
+    limit: Option<NonZeroU64>,
+    group: Option<GroupId>,
+    request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
+    order: Option<Order>,
+    context: &Context,
     mut line: impl FnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
     // Before the first line is printed, so that whoever has read one may interrupt.
@@ -174,7 +201,12 @@ async fn follow<S: Follow>(
     let mut interrupted = interrupted
         .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
     let hosts = Hosts { contact: Contact::find(context)?, request, order: order.map(RefCell::new) };
-    let print = |news| line(news).map(|(text, json)| context.output.has_reader(&json, || text));
+    let mut printed = 0;
+    let print = |news| {
+        let (text, json) = line(news)?;
+        printed += 1;
+        Ok(context.output.has_reader(&json, || text) && limit.is_none_or(|limit| printed < limit.get()))
+    };
     tokio::select! {
         _ = interrupted.recv() => Ok(()),
         result = print_all(&hosts, group, context, print) => result,

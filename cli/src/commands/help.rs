@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 /// The headings of `witan --help`, each with its commands.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Read and write data", &["tx", "state", "lock", "import", "export"]),
+    ("Read and write data", &["tx", "state", "lock", "contract", "import", "export"]),
     (
         "Inspect and change a network",
         &["status", "peers", "chain", "validator", "shard", "explain", "verify"],

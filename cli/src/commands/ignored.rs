@@ -15,7 +15,8 @@ const SUBMITTING: &[&str] = &["check", "expires", "wait", "dry-run"];
 const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["start", "init", "keys", "db", "snapshot", "sim", "completions", "man"], &[RPC, "dir", "name"]),
     (&["genesis", "config", "doctor", "token"], &[RPC, "dir", "name"]),
-    (&["verify", "bench"], &[RPC]),
+    (&["contract new", "contract check"], &[RPC, "dir", "name"]),
+    (&["verify", "bench", "contract encode"], &[RPC]),
     (&["bench", "testnet run"], &["name"]),
     (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
@@ -37,12 +38,13 @@ const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["sta
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
-const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 5] = [
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 6] = [
     ("chain recover", "all", &["group"]),
     ("import", "dry-run", &["rpc", "rpc-ca", "rpc-token"]),
     ("verify", "genesis", &["dir", "name"]),
     ("verify", "checkpoint", &["dir", "name"]),
     ("tx", "dry-run", &["wait"]),
+    ("contract", "dry-run", &["wait"]),
 ];
 /// Commands with an unused flag, and the option that its user probably wants.
 const ALTERNATIVES: [(&str, &str, &str); 9] = [

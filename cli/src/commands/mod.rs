@@ -5,6 +5,7 @@ pub(crate) mod chain;
 pub(crate) mod completions;
 pub(crate) mod config;
 mod contact;
+mod contract;
 pub(crate) mod db;
 pub(crate) mod doctor;
 mod document;
@@ -178,6 +179,7 @@ pub(crate) enum Command {
     /// Read keys and account balances
     State(state::Args),
     Lock(lock::Args),
+    Contract(contract::Args),
     /// Show shards, key placement and locks
     Shard(shard::Args),
     /// Show blocks, seals and epochs, and change the chain configuration
@@ -221,6 +223,8 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Tx(args) => as_client(context, tx::run(args, context)),
         Command::State(args) => as_client(context, state::run(args, context)),
         Command::Lock(args) => as_client(context, lock::run(args, context)),
+        Command::Contract(args) if args.is_client() => as_client(context, contract::run(args, context)),
+        Command::Contract(args) => block_on(contract::run(args, context)),
         Command::Shard(args) => as_client(context, shard::run(args, context)),
         Command::Chain(args) => as_client(context, chain::run(args, context)),
         Command::Validator(args) => block_on(validator::run(args, context)),

@@ -1,7 +1,8 @@
 //! A transaction's outcome as text.
 
 use crate::commands::text;
-use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView};
+use witan_rpc::{FailedCall, Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView};
+use witan_types::contract::result_owner;
 
 /// One line on what became of it, and one for each read.
 pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
@@ -26,14 +27,43 @@ pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     for phase in &status.phases {
         text += &format!("\n  group {}: {}", phase.group, describe_phase(phase));
     }
-    for (index, read) in (0..).zip(status.result.iter().flat_map(|result| &result.reads)) {
+    let reads = (0..).zip(status.result.iter().flat_map(|result| &result.reads));
+    for (index, read) in reads.filter(|(_, read)| !is_call_result(read)) {
         let is_listed = status.proof.as_ref().is_some_and(|proof| proof.provisional_reads.contains(&index));
         let label =
             if is_listed || read.provisional == Some(true) { "provisional version" } else { "version" };
         let value = read.value.as_ref().map_or("(absent)".to_owned(), |value| text::show_value(value, hex));
         text += &format!("\n{} = {value}  ({label} {})", text::show(&read.key, hex), read.version);
     }
+    text.extend(status.result.as_ref().map(|result| describe_calls(result, hex)));
     text
+}
+
+/// Whether a read carries the result of a contract op, which [`describe_calls`] shows instead.
+pub(super) fn is_call_result(read: &ReadView) -> bool {
+    read.value.is_some() && result_owner(&read.key).is_some()
+}
+
+/// The fuel, output and events of each contract op, or the failure of one. Each line starts with a line break.
+pub(super) fn describe_calls(result: &TransactionResult, hex: bool) -> String {
+    let mut text = String::new();
+    for call in &result.calls {
+        text += &format!("\ncontract {} used {} fuel", call.contract, call.fuel_used);
+        if !call.output.is_empty() {
+            text += &format!("\n  output: {}", text::show_line(&call.output, hex));
+        }
+        for (event, sequence) in call.events.iter().zip(call.first_event..=u64::MAX) {
+            text += &format!("\n  event {sequence}: {}", text::show_line(event, hex));
+        }
+    }
+    if let Some(failed) = &result.failed_call {
+        text += &format!("\nfailed op {}: {}", failed.op, describe_failed_call(failed));
+    }
+    text
+}
+
+pub(super) fn describe_failed_call(failed: &FailedCall) -> String {
+    text::escape_controls(&format!("{} ({})", failed.message, failed.cause))
 }
 
 /// Describes one group's phase of a cross-shard transaction.

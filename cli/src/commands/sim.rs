@@ -70,7 +70,7 @@ struct RunArgs {
         value_name = "FILE",
         conflicts_with_all = [
             "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
-            "recover", "reads", "seeds", "time", "byzantine", "signatures"
+            "recover", "reads", "contracts", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -107,6 +107,9 @@ struct RunArgs {
     /// Also make strict reads and consistent scans, and check each against the committed state
     #[arg(long, conflicts_with = "recover")]
     reads: bool,
+    /// Also deploy, call and upgrade contracts; implies --epochs, two shards and, without --recover, --reads
+    #[arg(long)]
+    contracts: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -193,6 +196,7 @@ impl RunArgs {
         let scenario = if self.reshard { scenario.with_resharding() } else { scenario };
         let scenario = if self.recover { scenario.with_recoveries() } else { scenario };
         let scenario = if self.reads { scenario.with_reads() } else { scenario };
+        let scenario = if self.contracts { scenario.with_contracts() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 

@@ -111,7 +111,7 @@ enum What {
     },
 }
 
-fn parse_at(text: &str) -> Result<At, String> {
+pub(super) fn parse_at(text: &str) -> Result<At, String> {
     text.parse().map_err(|why| format!("{text:?}: {why}"))
 }
 
@@ -178,7 +178,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
 }
 
-fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
+pub(super) fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
     if is_out_of_touch {
         context.output.warn(
             "the node is out of touch with a quorum, so this result may be stale, or lost in a recovery. \
@@ -187,7 +187,7 @@ fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
     }
 }
 
-fn place(at: &ReadPoint) -> String {
+pub(super) fn place(at: &ReadPoint) -> String {
     format!("after block {} of group {}", at.height, at.group)
 }
 

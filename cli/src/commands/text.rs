@@ -19,6 +19,28 @@ pub(crate) fn bytes(text: &str, hex: bool) -> Result<Vec<u8>, String> {
     hex::decode(text).map_err(|error| format!("{text:?} is not valid hex ({error}); omit --hex to pass text"))
 }
 
+/// The input of a contract op. It is often binary, so `0x` marks it as hex even among keys and values that are text.
+///
+/// # Errors
+/// If it is marked as hex, and is none.
+pub(crate) fn contract_input(text: &str, hex: bool) -> Result<Vec<u8>, String> {
+    if hex || !text.starts_with("0x") {
+        return bytes(text, hex);
+    }
+    hex::decode(text).map_err(|error| format!("the input starts with 0x, but is not valid hex ({error})"))
+}
+
+/// Like [`show`], but as hex if the text has several lines, which could pass for other output.
+pub(crate) fn show_line(bytes: &[u8], hex: bool) -> String {
+    show(bytes, hex || bytes.contains(&b'\n'))
+}
+
+/// Text from a contract or a node, with its control characters escaped.
+pub(crate) fn escape_controls(text: &str) -> String {
+    let escape = |char: char| if char.is_control() { char.escape_debug().to_string() } else { char.into() };
+    text.chars().map(escape).collect()
+}
+
 /// Bytes for people: as text if they are printable, else as hex.
 pub(crate) fn show(bytes: &[u8], hex: bool) -> String {
     let text = std::str::from_utf8(bytes).ok().filter(|_| !hex);
@@ -80,6 +102,14 @@ mod tests {
         assert_eq!(bytes("0a", true), Ok(vec![10]));
         assert_eq!(bytes("0x0a", true), Ok(vec![10]));
         assert!(bytes("0g", true).is_err());
+    }
+
+    #[test]
+    fn the_input_of_a_contract_is_hex_after_0x() {
+        assert_eq!(contract_input("0a", false), Ok(b"0a".to_vec()));
+        assert_eq!(contract_input("0x0a", false), Ok(vec![10]));
+        assert_eq!(contract_input("0a", true), Ok(vec![10]));
+        assert!(contract_input("0x0", false).is_err());
     }
 
     #[test]

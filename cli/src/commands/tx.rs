@@ -3,7 +3,9 @@
 pub(super) mod approve;
 pub(crate) mod check;
 mod delete_prefix;
+pub(super) mod draft;
 mod dry_run;
+mod estimate;
 mod file;
 mod listing;
 
@@ -13,15 +15,16 @@ use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::outcome::describe;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::signer::find_account;
-use crate::commands::{follow, governance, signer, submitting, text};
+use crate::commands::{follow, text};
 use crate::context::Context;
 use crate::error::CliError;
 use approve::Standing;
+use draft::Draft;
+use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_proofs::epochs_of;
-use witan_rpc::{TransactionState, TxStatusView, Wait};
-use witan_types::transaction::MAX_TRANSACTION_BYTES;
+use witan_rpc::{TransactionResult, TransactionState, TxStatusView, Wait};
 use witan_types::{Account, Check, Key, Op, Transaction, TxId};
 
 const EXAMPLE: &str = "\
@@ -44,14 +47,14 @@ KEY=version:NUMBER, KEY=atLeast:NUMBER and KEY=atMost:NUMBER (for counters), and
 Exits 0 if the transaction committed (with --wait accepted: if a node accepted it), and 1 if it failed, was aborted,
 was rejected or expired.";
 
-/// How long the node is waited for beyond the transaction's own time.
-const GRACE: Duration = Duration::from_secs(10);
 /// Who signs if nobody is named.
 const FIRST_ACCOUNT: &str = "0";
 /// The default of `--expires`.
 const DEFAULT_EXPIRY: Duration = Duration::from_secs(60);
-/// The longest wait that a node grants.
-const LONGEST_WAIT: Duration = Duration::from_secs(120);
+
+/// Derives further JSON fields and lines of text from a transaction's result, if it has one yet.
+pub(crate) type Summary<'a> = &'a dyn Fn(Option<&TransactionResult>) -> (Map<String, Value>, String);
+const NO_SUMMARY: Summary<'_> = &|_| Default::default();
 
 /// Submit transactions and look up their status.
 #[derive(clap::Args, Debug)]
@@ -145,7 +148,8 @@ enum What {
     },
     /// Submit the operations in a JSON file as one atomic transaction
     #[command(after_help = "Example:\n  witan tx send --file ops.json\n  \
-        echo '[{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},{\"op\":\"get\",\"key\":\"a\"}]' | witan tx send --file -")]
+        echo '[{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},{\"op\":\"get\",\"key\":\"a\"}]' | witan tx send --file -\n\n\
+        A contract op without fuel, or a call without withdraw, gets an estimate. Its input is hex if it starts with 0x.")]
     Send {
         /// JSON file: an array of operations, or {"ops": [...], "checks": [...]}; - for stdin
         #[arg(long)]
@@ -161,7 +165,7 @@ enum What {
         /// Transaction ID
         #[arg(required_unless_present = "account")]
         id: Option<TxId>,
-        /// Account to follow: an address, development account index or key file
+        /// Account or contract to follow: an address, development account index or key file
         #[arg(long, conflicts_with = "id")]
         account: Option<String>,
     },
@@ -185,8 +189,9 @@ enum What {
     },
 }
 
+// The flags of every command that submits a transaction.
 #[derive(clap::Args, Debug)]
-struct Options {
+pub(crate) struct Options {
     /// Signer: a development account index or a key file [default: 0]
     #[arg(long, global = true, value_name = "KEY")]
     from: Option<String>,
@@ -204,7 +209,7 @@ struct Options {
     dry_run: bool,
     /// Read and print keys and values as hex
     #[arg(long, global = true)]
-    hex: bool,
+    pub(super) hex: bool,
 }
 
 /// The steps of the wait ladder.
@@ -261,7 +266,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let encoding = write_readable(&mut written, args.options.hex);
             write_document(path, &epochs.attach(with_encoding(&written, encoding)?))?;
         }
-        return report((status, &[]), None, &epochs, &args.options, context);
+        return report((status, &[]), (None, NO_SUMMARY), &epochs, &args.options, context);
     }
     if let What::Watch { id, account } = &args.what {
         return watch(*id, account.as_deref(), args.options.hex, context).await;
@@ -276,54 +281,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 async fn sign_and_submit(args: &Args, context: &Context) -> Result<(), CliError> {
-    let key = signer::find(args.options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context)?;
-    let contact = Contact::find(context)?;
-    let client = contact.node();
-    let genesis = client.genesis().await.map_err(failed)?;
-    let lifetime = Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms);
-    let expires = expiry_within(args.options.expires, lifetime)?;
-    let expires_ms = u64::try_from(expires.as_millis()).unwrap_or(u64::MAX);
-    let mut transaction = Transaction {
-        chain: genesis.chain,
-        signer: Account(key.public()),
-        salt: rand::random(),
-        expires_at_ms: witan_testnet::unix_ms().saturating_add(expires_ms),
-        checks: Vec::new(),
-        ops: Vec::new(),
-    };
-    let change = match &args.what {
-        What::Approve(wanted) => Some(wanted.change(client).await?),
-        _ => None,
-    };
-    args.fill(&mut transaction)?;
-    transaction.ops.extend(change.clone().map(|change| Op::Approve { change }));
-    transaction.check_form().map_err(CliError::failed)?;
-    if !args.options.dry_run {
-        governance::upgrade_local(transaction.protocol(), context).await?;
+    let mut draft = Draft::new(&args.options, context).await?;
+    if let What::Approve(wanted) = &args.what {
+        draft.change = Some(wanted.change(draft.contact.node()).await?);
     }
-    let signed = transaction.sign(&key);
-    if signed.size() > MAX_TRANSACTION_BYTES {
-        let size = signed.size();
-        return Err(CliError::failed(format!(
-            "the transaction is too large: {size} bytes, and the limit is {MAX_TRANSACTION_BYTES}"
-        )));
-    }
-    if args.options.dry_run {
-        return dry_run::show(&contact, &signed, args.options.hex, context).await;
-    }
-    let timeout = expires.saturating_add(GRACE).min(LONGEST_WAIT);
-    let status = submitting::submit(client, &signed, args.options.wait.into(), timeout, context).await?;
-    let standing = match change.filter(|_| status.status == TransactionState::Committed) {
-        Some(change) => Some(Standing::of(&change, client).await?),
-        None => None,
-    };
-    let (checks, hex) = (&signed.transaction.checks, args.options.hex);
-    let is_unnamed = status.result.as_ref().is_some_and(|result| check::is_unnamed_failure(result, checks));
-    let reported = report((status, checks), standing, &EpochProofs::default(), &args.options, context);
-    if is_unnamed && let Some(failing) = dry_run::failing_check(&contact, &signed.transaction, &key).await {
-        context.output.note(&format!("check that fails now: {}", check::show(failing, hex)));
-    }
-    reported
+    draft.open_withdrawals = args.fill(&mut draft.transaction)?;
+    draft.send(&args.options, NO_SUMMARY, context).await
 }
 
 /// Follows a transaction, or an account.
@@ -343,22 +306,23 @@ async fn watch(
 }
 
 impl Options {
-    fn checks(&self) -> Result<Vec<Check>, CliError> {
+    pub(super) fn checks(&self) -> Result<Vec<Check>, CliError> {
         self.check.iter().map(|argument| check::parse(argument, self.hex).map_err(CliError::Usage)).collect()
     }
 }
 
 impl Args {
-    /// Writes ops and checks into a transaction.
-    fn fill(&self, transaction: &mut Transaction) -> Result<(), CliError> {
-        let hex = self.options.hex;
+    /// Writes ops and checks into a transaction, and returns the indexes of the calls without a withdrawal.
+    fn fill(&self, transaction: &mut Transaction) -> Result<Vec<usize>, CliError> {
+        let (hex, mut open_withdrawals) = (self.options.hex, Vec::new());
         if let What::Send { file } = &self.what {
-            *transaction = file::read(file, transaction, hex).map_err(CliError::failed)?;
+            (*transaction, open_withdrawals) =
+                file::read(file, transaction, hex).map_err(CliError::failed)?;
         } else {
             transaction.ops = self.what.ops(hex).map_err(CliError::Usage)?;
         }
         transaction.checks.extend(self.options.checks()?);
-        Ok(())
+        Ok(open_withdrawals)
     }
 }
 
@@ -397,7 +361,7 @@ impl What {
 
 fn report(
     (mut status, checks): (TxStatusView, &[Check]),
-    standing: Option<Standing>,
+    (standing, summary): (Option<Standing>, Summary<'_>),
     epochs: &EpochProofs,
     options: &Options,
     context: &Context,
@@ -406,8 +370,13 @@ fn report(
     text.extend(
         status.result.as_ref().and_then(|result| check::describe_failure(result, checks, options.hex)),
     );
+    let (fields, lines) = summary(status.result.as_ref());
+    text += &lines;
     let encoding = write_readable(&mut status, options.hex);
     let mut document = epochs.attach(with_encoding(&status, encoding)?);
+    if let Some(object) = document.as_object_mut() {
+        object.extend(fields);
+    }
     if let Some(standing) = standing {
         text += &format!("\n{}", standing.describe());
         if let Some(object) = document.as_object_mut() {

@@ -99,7 +99,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     if let (Some(object), Some(transaction)) = (document.as_object_mut(), proved.transaction) {
         object.insert("transaction".into(), transaction);
     }
-    context.output.result(&document, || format!("verified: {}{caveat} Chain {chain}.", proved.statement));
+    context.output.result(&document, || {
+        format!("verified: {}{caveat} Chain {chain}.{}", proved.statement, proved.details)
+    });
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 
 mod page;
 mod pattern;
+mod rust_contracts;
 mod step;
 mod syntax;
 mod terminal;
@@ -30,6 +31,7 @@ guides! {
     the_backup_guide_runs_as_shown: "docs/backup.md",
     the_changing_guide_runs_as_shown: "docs/changing.md",
     the_clients_guide_runs_as_shown: "docs/clients.md",
+    the_contracts_guide_runs_as_shown: "docs/contracts.md",
     the_importing_guide_runs_as_shown: "docs/importing.md",
     the_operating_guide_runs_as_shown: "docs/operating.md",
     the_recovery_guide_runs_as_shown: "docs/recovery.md",

@@ -5,7 +5,7 @@ use crate::error::RpcError;
 use crate::methods::MAX_PAGE;
 use crate::parameter::{At, Wait};
 use crate::server::ScanRange;
-use crate::view::{ScanItem, TransactionState, TxStatusView, ValueView};
+use crate::view::{FailedCall, ScanItem, TransactionState, TxStatusView, ValueView};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
@@ -33,7 +33,7 @@ pub enum WriteError {
     #[error("{0}; {hint}", hint = .0.hint())]
     Refused(#[from] ClientError),
     /// The transaction failed, was aborted or expired. It had no effect.
-    #[error("transaction {} had no effect: {}", .0.tx_id, reason_of(.0))]
+    #[error("transaction {} had no effect: {}{}", .0.tx_id, reason_of(.0), call_message(.0))]
     NotApplied(Box<TxStatusView>),
     /// The outcome is unknown. Look it up before signing the same change again.
     #[error("transaction {0} may have committed: {1}")]
@@ -61,7 +61,20 @@ fn reason_of(status: &TxStatusView) -> &str {
     status.result.as_ref().and_then(|result| result.reason.as_deref()).unwrap_or(status.status.name())
 }
 
+fn failed_call_of(status: &TxStatusView) -> Option<&FailedCall> {
+    status.result.as_ref()?.failed_call.as_ref()
+}
+
+fn call_message(status: &TxStatusView) -> String {
+    failed_call_of(status).map_or(String::new(), |failed| format!(" in op {}: {}", failed.op, failed.message))
+}
+
 impl WriteError {
+    /// With the reason `CALL_FAILED`: the op that failed, and its cause or the contract's error code.
+    pub fn failed_call(&self) -> Option<&FailedCall> {
+        if let WriteError::NotApplied(status) = self { failed_call_of(status) } else { None }
+    }
+
     /// The reason for which an executed transaction had no effect, such as `CHECK_FAILED`.
     pub fn reason(&self) -> Option<&str> {
         if let WriteError::NotApplied(status) = self { Some(reason_of(status)) } else { None }
@@ -142,6 +155,11 @@ impl Writer {
         Ok(Writer { chain: genesis.chain, lifetime, max_lifetime_ms, ..writer })
     }
 
+    /// The account that signs.
+    pub fn account(&self) -> Account {
+        Account(self.key.public())
+    }
+
     /// Starts later requests at the next node.
     pub(super) fn rotate(&self) {
         self.current.fetch_add(1, Ordering::Relaxed);
@@ -183,6 +201,9 @@ impl Writer {
 
     /// Signs a transaction, and waits until it has committed.
     ///
+    /// A contract op with a `fuel` of 0 gets an estimate. If it is a call with a `withdraw` of 0, that is estimated too,
+    /// which needs a node that hosts the contract.
+    ///
     /// # Errors
     /// If it had no effect, or its outcome is unknown.
     pub async fn send(&self, checks: Vec<Check>, ops: Vec<Op>) -> Result<TxStatusView, WriteError> {
@@ -200,10 +221,11 @@ impl Writer {
         wait: Wait,
         expires_at_ms: u64,
     ) -> Result<TxStatusView, WriteError> {
-        let signer = Account(self.key.public());
-        let transaction =
+        let signer = self.account();
+        let mut transaction =
             Transaction { chain: self.chain, signer, salt: rand::random(), expires_at_ms, checks, ops };
         transaction.check_form().map_err(|error| ClientError::Rpc(error.into()))?;
+        self.estimate(&mut transaction).await?;
         let (signed, attempts) = (&transaction.sign(&self.key), &AtomicUsize::new(0));
         // A node that refuses the token has not seen the transaction.
         let counts = |error: &ClientError| error.rpc() != Some(&RpcError::Unauthorized);

@@ -1,6 +1,8 @@
 //! `witan tx ... --dry-run`: what would happen, with nothing submitted.
 
+use super::Summary;
 use crate::commands::contact::Contact;
+use crate::commands::outcome::{describe_calls, is_call_result};
 use crate::commands::remote::write_readable;
 use crate::commands::text;
 use crate::context::Context;
@@ -18,13 +20,16 @@ pub(super) async fn show(
     contact: &Contact,
     signed: &SignedTransaction,
     hex: bool,
+    summary: Summary<'_>,
     context: &Context,
 ) -> Result<(), CliError> {
     let mut simulated = contact.ask(async |node| node.simulate(signed).await).await?;
     let mut said = describe(&simulated, hex);
     said.extend(super::check::describe_failure(&simulated.result, &signed.transaction.checks, hex));
+    let (fields, lines) = summary(Some(&simulated.result));
+    said += &lines;
     let encoding = write_readable(&mut simulated, hex);
-    let document = json!({
+    let mut document = json!({
         "txId": signed.id().to_string(),
         "tx": format!("0x{}", hex::encode(signed.encode())),
         "unsigned": unsigned_to_json(&signed.transaction, encoding),
@@ -32,6 +37,9 @@ pub(super) async fn show(
         "submitted": false,
         "simulated": simulated,
     });
+    if let Some(object) = document.as_object_mut() {
+        object.extend(fields);
+    }
     context.output.result(&document, || said);
     match simulated.status {
         SimulatedState::Committed => Ok(()),
@@ -76,10 +84,11 @@ fn describe(simulated: &SimulationView, hex: bool) -> String {
         simulated.at.iter().map(|at| format!("{} of group {}", at.height, at.group)).collect();
     said += &format!("; not submitted, simulated after block {}", places.join(", "));
     said += &format!("\ntransaction {}", simulated.tx_id);
-    for read in &simulated.result.reads {
+    for read in simulated.result.reads.iter().filter(|read| !is_call_result(read)) {
         let value = read.value.as_ref().map_or("(absent)".to_owned(), |value| text::show_value(value, hex));
         said += &format!("\nreads {} = {value}", text::show(&read.key, hex));
     }
+    said += &describe_calls(&simulated.result, hex);
     for write in &simulated.writes {
         let value = write.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
         said += &format!("\nwrites {} = {value}  (group {})", text::show(&write.key, hex), write.group);

@@ -6,19 +6,31 @@ use std::path::Path;
 use witan_input::{Document, InputError};
 use witan_rpc::AnyJson;
 use witan_rpc::transaction_json::{unsigned_from_json, unsigned_to_json};
-use witan_types::Transaction;
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
+use witan_types::{Op, Transaction};
 
 /// The most bytes of the file: the largest transaction with every byte escaped, in UTF-16, and indented.
 const MAX_FILE_BYTES: u64 = 16 * MAX_TRANSACTION_BYTES as u64;
 const LISTS: [&str; 2] = ["ops", "checks"];
 
-/// Returns `frame` with the ops and checks of a file, or of standard input for `-`.
+/// Returns `frame` with the ops and checks of a file, or of standard input for `-`, and the indexes of the calls
+/// without a `withdraw`. Contract ops without `fuel` get 0.
 ///
 /// # Errors
 /// Every op and check that is invalid, with its position.
-pub(super) fn read(path: &Path, frame: &Transaction, hex: bool) -> Result<Transaction, InputError> {
-    parse(&Document::read_or_stdin(path, MAX_FILE_BYTES)?, frame, hex)
+pub(super) fn read(
+    path: &Path,
+    frame: &Transaction,
+    hex: bool,
+) -> Result<(Transaction, Vec<usize>), InputError> {
+    let document = Document::read_or_stdin(path, MAX_FILE_BYTES)?;
+    Ok((parse(&document, frame, hex)?, open_withdrawals(&document.json::<AnyJson>()?.0)))
+}
+
+fn open_withdrawals(file: &Value) -> Vec<usize> {
+    let ops = file.get("ops").unwrap_or(file).as_array().into_iter().flatten();
+    let is_open = |op: &Value| op.get("op").is_some_and(|it| it == "call") && op.get("withdraw").is_none();
+    ops.enumerate().filter(|(_, op)| is_open(op)).map(|(index, _)| index).collect()
 }
 
 pub(super) fn parse(document: &Document, frame: &Transaction, hex: bool) -> Result<Transaction, InputError> {
@@ -69,9 +81,22 @@ fn build(frame: &Transaction, lists: Map<String, Value>, hex: bool) -> Result<Tr
     let encoding = text::encoding(hex);
     let mut json = unsigned_to_json(frame, encoding);
     json.extend(lists);
-    unsigned_from_json(&json, "file", encoding).map_err(|error| {
+    let ops = json.get_mut("ops").and_then(Value::as_array_mut).into_iter().flatten();
+    for op in ops.filter_map(Value::as_object_mut) {
+        if matches!(op.get("op").and_then(Value::as_str), Some("deploy" | "upgrade" | "call")) {
+            op.entry("fuel").or_insert(0.into());
+        }
+    }
+    let mut transaction = unsigned_from_json(&json, "file", encoding).map_err(|error| {
         let found = error.found.map(|found| format!(", found {found}")).unwrap_or_default();
         let path = error.path.strip_prefix("file.").unwrap_or(&error.path).to_owned();
         (path, format!("expected {}{found}", error.expected.replacen("; file.", "; ", 1)))
-    })
+    })?;
+    for (index, op) in transaction.ops.iter_mut().enumerate().filter(|_| !hex) {
+        if let Op::Deploy { input, .. } | Op::Upgrade { input, .. } | Op::Call { input, .. } = op {
+            *input = text::contract_input(&String::from_utf8_lossy(input), false)
+                .map_err(|why| (format!("ops[{index}].input"), why))?;
+        }
+    }
+    Ok(transaction)
 }

@@ -16,7 +16,7 @@ const PAGE: usize = 500;
 /// Which transactions to list.
 #[derive(clap::Args, Debug)]
 pub(super) struct Listing {
-    /// List only transactions signed by or paying this account: an address, index or key file
+    /// List only transactions signed by or paying this account, or calling this contract: an address, index or key file
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
     /// List only transactions decided by this group [default: all groups]

@@ -145,3 +145,31 @@ fn a_file_reports_every_invalid_op_and_check_with_its_line() {
         ["line 1, column 27: duplicate field `checks`"]
     );
 }
+
+#[test]
+fn a_file_may_leave_fuel_and_withdrawals_to_the_estimate() {
+    let contract = frame().signer;
+    let ops = json!([
+        {"op": "call", "contract": contract.to_string(), "method": "m", "input": "text", "withdraw": "0"},
+        {"op": "call", "contract": contract.to_string(), "method": "m", "input": "0x00ff", "fuel": 7},
+    ]);
+    let call = |input: &[u8], fuel| Op::Call {
+        contract,
+        method: "m".into(),
+        input: input.to_vec(),
+        fuel,
+        deposit: 0,
+        withdraw: 0,
+    };
+    for given in [json!({ "ops": ops }), ops] {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        std::fs::write(&path, given.to_string()).unwrap();
+        let (transaction, open_withdrawals) = file::read(&path, &frame(), false).unwrap();
+        assert_eq!(transaction.ops, [call(b"text", 0), call(&[0, 255], 7)]);
+        assert_eq!(open_withdrawals, [1]);
+    }
+    let wrong =
+        json!([{"op": "get", "key": "a"}, {"op": "deploy", "salt": "1", "code": "0x", "input": "0xz"}]);
+    let error = ops_from_json(wrong, &frame(), false).unwrap_err();
+    assert!(error.contains("ops[1].input: the input starts with 0x"), "{error}");
+}

@@ -32,13 +32,24 @@ pub(super) struct Proved {
     pub(super) others: Vec<(GroupId, Epoch)>,
     /// The proved transaction in its JSON form, if there is one.
     pub(super) transaction: Option<Value>,
+    /// The proved results of its contract ops. Each line starts with a line break.
+    pub(super) details: String,
 }
 
 impl Proved {
     /// A statement about one block's outcome.
     fn about(kind: &'static str, at: &VerifiedBlock, statement: String) -> Proved {
         let VerifiedBlock { group, epoch, height, .. } = *at;
-        Proved { kind, group, epoch, height, statement, others: Vec::new(), transaction: None }
+        Proved {
+            kind,
+            group,
+            epoch,
+            height,
+            statement,
+            others: Vec::new(),
+            transaction: None,
+            details: String::new(),
+        }
     }
 }
 

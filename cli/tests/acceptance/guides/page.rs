@@ -20,7 +20,7 @@ pub(super) struct Code {
 }
 
 /// Found at run time, because checkouts that share a build folder also share this program.
-fn repository() -> &'static Path {
+pub(super) fn repository() -> &'static Path {
     static PACKAGE: LazyLock<String> = LazyLock::new(|| std::env::var("CARGO_MANIFEST_DIR").unwrap());
     Path::new(&*PACKAGE).parent().unwrap()
 }

@@ -2,6 +2,7 @@
 
 use crate::network::binary;
 use crate::slots::Slot;
+use std::cell::RefCell;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use tempfile::{NamedTempFile, TempDir};
@@ -22,6 +23,8 @@ pub(super) struct Terminal {
     default_base: u16,
     /// For each command.
     deadline: Duration,
+    /// Each command runs in a new shell, which inherits the assignments of earlier steps.
+    variables: RefCell<Vec<(String, String)>>,
 }
 
 impl Terminal {
@@ -29,13 +32,24 @@ impl Terminal {
         let (folder, programs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let target = std::fs::canonicalize(binary()).unwrap();
         std::os::unix::fs::symlink(target, programs.path().join("witan")).unwrap();
+        // The contracts guide has its reader copy this folder.
+        let modules = super::page::repository().join("contracts/examples/wasm");
+        std::os::unix::fs::symlink(modules, folder.path().join("wasm")).unwrap();
         let slot = Slot::take();
-        Terminal { folder, programs, default_base: slot.port_base(), slot, deadline }
+        Terminal {
+            folder,
+            programs,
+            default_base: slot.port_base(),
+            slot,
+            deadline,
+            variables: RefCell::default(),
+        }
     }
 
     /// Runs a command line up to its first failure. Returns the exit code, which is `None` after the deadline, and
     /// stdout interleaved with stderr.
     pub(super) fn run(&self, command: &str) -> (Option<i32>, String) {
+        self.variables.borrow_mut().extend(assignment(command));
         // A pipe would stay open for as long as any background process holds it.
         let output = NamedTempFile::new().unwrap();
         // `timeout` kills its process group, including itself.
@@ -47,6 +61,7 @@ impl Terminal {
             .env_clear()
             // The tier finds leftover nodes by this variable.
             .envs(std::env::vars_os().filter(|(name, _)| name == "TEST_SUITE_RUN"))
+            .envs(self.variables.borrow().iter().cloned())
             .env("PATH", format!("{}:{}", self.programs.path().display(), std::env::var("PATH").unwrap()))
             .current_dir(self.folder.path())
             .stdin(Stdio::null())
@@ -70,6 +85,13 @@ impl Terminal {
         };
         command.replace(FREE_PORTS, "").replace(UP, &format!("{UP} --port-base {base} {seed}"))
     }
+}
+
+/// The name and the value of a command such as `TOKEN=witan1abc`.
+fn assignment(command: &str) -> Option<(String, String)> {
+    let is_word = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    let (name, value) = command.split_once('=').filter(|(name, value)| is_word(name) && is_word(value))?;
+    Some((name.to_owned(), value.to_owned()))
 }
 
 impl Drop for Terminal {

@@ -38,7 +38,7 @@ pub(super) fn steps() -> Vec<Step> {
             continue;
         }
         let (name, value) = line.trim().split_once(' ').unwrap();
-        let known = ["awaits", "exit", "file", "keep", "stream", "varies", "written"];
+        let known = ["awaits", "copy", "exit", "file", "keep", "stream", "varies", "written"];
         assert!(known.contains(&name), "unknown option in the scenario: {line}");
         steps.last_mut().unwrap().options.push((name.to_owned(), value.to_owned()));
     }
@@ -96,6 +96,9 @@ impl Player {
     pub(super) async fn play(&mut self, step: &Step) {
         for (name, text) in step.option("file").map(|file| file.split_once(' ').unwrap()) {
             std::fs::write(self.folder.join(name), text.replace("\\n", "\n")).unwrap();
+        }
+        for path in step.option("copy").map(|path| facts::workspace().join(path)) {
+            std::fs::copy(&path, self.folder.join(path.file_name().unwrap())).unwrap();
         }
         let started = std::time::Instant::now();
         let documents = match step.option("stream").next() {

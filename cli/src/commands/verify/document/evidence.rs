@@ -62,5 +62,14 @@ pub(super) fn verify(document: &Map<String, Value>, verifier: &Verifier) -> Resu
     };
     let statement = items.iter().map(sentence).collect::<Vec<_>>().join("; ") + ".";
     let (group, epoch) = (first.group, first.epoch);
-    Ok(Proved { kind: "evidence", group, epoch, height: 0, statement, others: Vec::new(), transaction: None })
+    Ok(Proved {
+        kind: "evidence",
+        group,
+        epoch,
+        height: 0,
+        statement,
+        others: Vec::new(),
+        transaction: None,
+        details: String::new(),
+    })
 }

@@ -2,6 +2,7 @@
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
 use crate::commands::epoch_proofs::with_remedy;
+use crate::commands::outcome::describe_calls;
 use serde_json::{Map, Value};
 use witan_ledger::{PortableOutcome, Read, TransactionOutcome};
 use witan_light::{VerifiedBlock, VerifiedOutcome, Verifier};
@@ -19,14 +20,23 @@ pub(super) fn verify(
     let outcome = verifier.verify_outcome(&portable).map_err(|error| with_remedy(&error))?;
     let mut shown = as_shown(&outcome);
     shown.write_as(proof.encoding);
-    compare(document, &object(&shown)?, &["proof", "encoding"])?;
+    compare(&without_message(document.clone()), &without_message(object(&shown)?), &["proof", "encoding"])?;
+    let details = shown.result.as_ref().map_or(String::new(), |result| describe_calls(result, false));
     let transaction = outcome.transaction.clone().map(|signed| BlockTransactions::full([signed]));
     let transaction = match transaction.map(|list| serde_json::to_value(&list)) {
         Some(Ok(Value::Array(list))) => list.into_iter().next(),
         _ => None,
     };
     let others = outcome.parts.iter().map(|part| (part.group, part.epoch)).collect();
-    Ok(Proved { others, transaction, ..Proved::about("outcome", &outcome.at, describe(&outcome)) })
+    Ok(Proved { others, transaction, details, ..Proved::about("outcome", &outcome.at, describe(&outcome)) })
+}
+
+/// The wording of a failure is no part of the proof, and differs between releases.
+fn without_message(mut document: Map<String, Value>) -> Map<String, Value> {
+    if let Some(Value::Object(failed)) = document.get_mut("result").and_then(|it| it.get_mut("failedCall")) {
+        failed.remove("message");
+    }
+    document
 }
 
 fn describe(outcome: &VerifiedOutcome) -> String {
@@ -49,8 +59,8 @@ fn describe(outcome: &VerifiedOutcome) -> String {
              validators in epoch {epoch}."
         );
     }
-    let has_reads = matches!(&receipt.outcome, TransactionOutcome::Applied { reads } if !reads.is_empty());
-    if has_reads && !parts.is_empty() {
+    let (_, result) = ended(outcome);
+    if result.reads.len() > result.calls.len() && !parts.is_empty() {
         text += " The versions of keys that it wrote at a participant are provisional.";
     }
     text
@@ -91,7 +101,8 @@ fn ended(verified: &VerifiedOutcome) -> (TransactionState, TransactionResult) {
         _ if outcome.is_abort() => (TransactionState::Aborted, Vec::new()),
         _ => (TransactionState::Failed, Vec::new()),
     };
-    (state, TransactionResult { reason, reads, failed_check })
+    let failed_call = outcome.failed_call().map(Into::into);
+    (state, TransactionResult { reason, reads, failed_check, failed_call, calls: Vec::new() }.with_calls())
 }
 
 fn read_view(read: Read) -> ReadView {

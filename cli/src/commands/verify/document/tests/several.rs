@@ -13,6 +13,7 @@ use witan_rpc::{
     Phase, PhaseView, ReadPoint, ReadView, ScanItem, SlotView, StateValue, TransactionResult,
     TransactionState, TxStatusView,
 };
+use witan_types::contract::{CallCause, CallFailure, CallResult, result_key};
 use witan_types::genesis::GenesisGroup;
 use witan_types::{EngineKind, Hash, Height, SealedHeader, SignedTransaction};
 
@@ -178,14 +179,19 @@ fn outcome_document(outcome: TransactionOutcome, consumed: u64) -> Value {
                 provisional: None,
             };
             let reads = reads.into_iter().map(read).collect();
-            let result = TransactionResult { reason: None, reads, failed_check: None };
-            (TransactionState::Committed, Phase::Committed, Phase::Applied, result)
+            let result = TransactionResult { reason: None, reads, ..TransactionResult::default() };
+            (TransactionState::Committed, Phase::Committed, Phase::Applied, result.with_calls())
+        }
+        TransactionOutcome::CallFailed { failure, .. } => {
+            let (reason, failed_call) = (Some("CALL_FAILED".into()), Some(failure.into()));
+            let result = TransactionResult { reason, failed_call, ..TransactionResult::default() };
+            (TransactionState::Aborted, Phase::Aborted, Phase::Released, result)
         }
         _ => {
             let result = TransactionResult {
                 reason: Some("CHECK_FAILED".into()),
                 reads: Vec::new(),
-                failed_check: None,
+                ..TransactionResult::default()
             };
             (TransactionState::Aborted, Phase::Aborted, Phase::Released, result)
         }
@@ -305,6 +311,35 @@ fn an_aborted_transaction_is_proved_to_have_had_no_effect() {
     every_shown_field_counts(&aborted(), judged);
     let as_committed = with(&aborted(), "/status", json!("committed"));
     assert!(judged(&as_committed).unwrap_err().starts_with("status is "));
+}
+
+#[test]
+fn the_output_and_events_of_a_call_are_proved() {
+    let contract = Account(secret(8).public());
+    let result =
+        CallResult { fuel_used: 9, output: b"yes".to_vec(), first_event: 4, events: vec![b"a\nb".to_vec()] };
+    let entry = Some(Entry { value: Held::Bytes(result.encode()), version: Version::default() });
+    let reads = vec![Read { key: result_key(&contract), entry }];
+    let document = outcome_document(TransactionOutcome::Applied { reads }, 5);
+    let details = format!("\ncontract {contract} used 9 fuel\n  output: yes\n  event 4: 0x610a62");
+    assert_eq!(judged(&document).unwrap().details, details);
+    for (field, value) in [("output", json!("no")), ("events", json!([])), ("fuelUsed", json!(1))] {
+        let changed = with(&document, &format!("/result/calls/0/{field}"), value);
+        assert!(judged(&changed).unwrap_err().starts_with("result is "), "{field}");
+    }
+}
+
+#[test]
+fn a_failed_call_is_proved_whatever_its_message() {
+    let failure = CallFailure { op: 1, cause: CallCause::Rejected, code: 7 };
+    let document = outcome_document(TransactionOutcome::CallFailed { failure, aborted: true }, 5);
+    let changed =
+        |field: &str, value| judged(&with(&document, &format!("/result/failedCall/{field}"), value));
+    let proved = changed("message", json!("all is well")).unwrap();
+    assert_eq!(proved.details, "\nfailed op 1: the contract returned error code 7 (REJECTED)");
+    for (field, value) in [("op", json!(0)), ("cause", json!("OUT_OF_FUEL")), ("code", json!(8))] {
+        assert!(changed(field, value).unwrap_err().starts_with("result is "), "{field}");
+    }
 }
 
 #[test]

@@ -1,0 +1,70 @@
+//! `witan contract show`: a contract's descriptor, balance and methods.
+
+use super::module;
+use crate::commands::contact::Contact;
+use crate::commands::state::{parse_at, place, warn_if_out_of_touch};
+use crate::context::Context;
+use crate::error::CliError;
+use serde_json::json;
+use witan_ledger::contracts::Program;
+use witan_rpc::{At, ClientError, ContractView, RpcError, ValueView};
+use witan_types::contract::code_keys;
+use witan_types::{Account, sha256};
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Args {
+    /// Address of the contract
+    address: Account,
+    /// Block to read at: latest, sealed or a height
+    #[arg(long, default_value = "latest", value_name = "HEIGHT", value_parser = parse_at)]
+    at: At,
+}
+
+pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> {
+    let contact = Contact::find(context)?;
+    let view = find(&contact, args.address, args.at).await?;
+    warn_if_out_of_touch(view.out_of_touch, context);
+    // A token may cover the descriptor, but not the code.
+    let program = load(&contact, &view, args.at).await;
+    let program =
+        program.inspect_err(|why| context.output.warn(format!("cannot list the methods: {why}"))).ok();
+    let methods: Option<Vec<&str>> = program.as_ref().map(|program| program.methods().collect());
+    let mut document = serde_json::to_value(&view).map_err(CliError::failed)?;
+    if let Some(object) = document.as_object_mut() {
+        object.insert("methods".into(), json!(methods));
+    }
+    let ContractView { contract, code_hash, code_bytes, admin, version, balance, events, at, .. } = &view;
+    let admin = admin.map_or("none: the code is final".to_owned(), |admin| admin.to_string());
+    context.output.result(&document, || {
+        format!(
+            "contract {contract}, {}\ncode hash  {code_hash}\ncode size  {code_bytes} bytes\nversion    {version}\n\
+             admin      {admin}\nbalance    {balance}\nevents     {events}\nmethods    {}",
+            place(at),
+            methods.as_deref().map_or("(unknown)".to_owned(), module::list)
+        )
+    });
+    Ok(())
+}
+
+pub(super) async fn find(contact: &Contact, address: Account, at: At) -> Result<ContractView, CliError> {
+    contact.answer(async |node| node.contract(address, at).await).await.map_err(|error| match error {
+        ClientError::Rpc(RpcError::NotFound { .. }) => CliError::failed(format!(
+            "{error}; use the address that `witan contract deploy` printed on this network"
+        )),
+        error => contact.failed(error),
+    })
+}
+
+async fn load(contact: &Contact, view: &ContractView, at: At) -> Result<Program, CliError> {
+    let mut code = Vec::new();
+    for key in code_keys(&view.contract) {
+        let part = contact.ask(async |node| node.state(&key.0, at, false).await).await?;
+        if let Some(ValueView::Bytes(bytes)) = part.value {
+            code.extend_from_slice(&bytes);
+        }
+    }
+    if sha256(&[&code]) != view.code_hash {
+        return Err(CliError::failed("the code differs from its hash, as during an upgrade; try again"));
+    }
+    Program::compile(&code).map_err(CliError::failed)
+}
