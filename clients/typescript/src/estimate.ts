@@ -69,6 +69,7 @@ function allocate(estimates: Estimate[], left: number): Map<number, number> {
 function opJson(op: Op): TransactionOp {
   const json = (name: string, value: unknown) =>
     isBytes(value) ? toHex(value) : name === "fuel" || name === "ttlMs" ? Number(value) : String(value);
-  const fields = Object.entries(op).filter(([, value]) => value !== null);
-  return Object.fromEntries(fields.map(([name, value]) => [name, json(name, value)])) as TransactionOp;
+  // Only an admin is null in JSON; other absent fields are omitted.
+  const fields = Object.entries(op).filter(([name, value]) => value !== null || name === "admin");
+  return Object.fromEntries(fields.map(([name, value]) => [name, value === null ? null : json(name, value)])) as TransactionOp;
 }

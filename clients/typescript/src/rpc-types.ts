@@ -2131,8 +2131,8 @@ export type TransactionOp = {
   /** Any number below 2^64, to distinguish the signer's contracts. */
   salt: Decimal;
 } | {
-  /** The account that may upgrade it. Without one, the code is final. */
-  admin?: Account | null;
+  /** The admin after the upgrade. Null makes the code final. */
+  admin: Account | null;
   /** The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding. */
   code: Hex;
   /** The contract. */

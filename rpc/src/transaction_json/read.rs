@@ -160,6 +160,10 @@ fn read_new_code(object: &Object<'_>, is_deploy: bool) -> Result<Op> {
     object.only(&["op", if is_deploy { "salt" } else { "contract" }, "code", "admin", "input", "fuel"])?;
     let expected = "a WebAssembly module as 0x hex, whatever the encoding";
     let code = read_hex(object.text("code", expected)?).map_err(|_| object.wrong("code", expected))?;
+    // A forgotten admin must not make the code final.
+    if !is_deploy && !object.has("admin") {
+        return Err(object.wrong("admin", "the admin after the upgrade, or null to make the code final"));
+    }
     let has_admin = object.json.get("admin").is_some_and(|admin| !admin.is_null());
     let admin = has_admin.then(|| object.parsed("admin", "an account, witan1...")).transpose()?;
     let (input, fuel) = (object.input()?, object.number("fuel", FUEL)?);

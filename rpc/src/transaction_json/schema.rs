@@ -206,8 +206,7 @@ pub enum TransactionOp {
         contract: Account,
         /// The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding.
         code: Hex,
-        /// The account that may upgrade it. Without one, the code is final.
-        #[serde(skip_serializing_if = "Option::is_none")]
+        /// The admin after the upgrade. Null makes the code final.
         admin: Option<Account>,
         /// The input of `_migrate`, at most 64 KiB. Default: empty.
         #[serde(skip_serializing_if = "Option::is_none")]

@@ -156,6 +156,17 @@ fn a_salt_may_be_a_number_and_checks_may_be_left_out() {
 }
 
 #[test]
+fn an_upgrade_makes_the_code_final_only_with_a_null_admin() {
+    let mut json = sample();
+    json["ops"] = json!([{"op": "upgrade", "contract": json["signer"], "code": "0x00", "fuel": 1}]);
+    assert_eq!(unsigned_from_json(&json, "tx", Encoding::Utf8).unwrap_err().path, "tx.ops[0].admin");
+
+    json["ops"][0]["admin"] = Value::Null;
+    let ops = unsigned_from_json(&json, "tx", Encoding::Utf8).unwrap().ops;
+    assert!(matches!(ops[..], [Op::Upgrade { admin: None, .. }]));
+}
+
+#[test]
 fn a_refusal_names_the_path_and_what_was_expected_there() {
     let of_op = |field: &'static str, value: Value| refusal(move |json| json["ops"][1][field] = value);
     assert_eq!(

@@ -109,13 +109,10 @@ fn write_op(op: &Op, encoding: Encoding) -> Value {
             json!({"op": "deploy", "salt": salt.to_string(), "code": write_hex(code), "input": write(input), "fuel": fuel}),
             *admin,
         ),
-        Op::Upgrade { contract, code, admin, input, fuel } => with_admin(
-            json!({
-                "op": "upgrade", "contract": contract.to_string(), "code": write_hex(code), "input": write(input),
-                "fuel": fuel,
-            }),
-            *admin,
-        ),
+        Op::Upgrade { contract, code, admin, input, fuel } => json!({
+            "op": "upgrade", "contract": contract.to_string(), "code": write_hex(code),
+            "admin": admin.map(|admin| admin.to_string()), "input": write(input), "fuel": fuel,
+        }),
         Op::Call { contract, method, input, fuel, deposit, withdraw } => json!({
             "op": "call", "contract": contract.to_string(), "method": method, "input": write(input), "fuel": fuel,
             "deposit": deposit.to_string(), "withdraw": withdraw.to_string(),

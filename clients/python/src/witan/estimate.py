@@ -92,7 +92,7 @@ def _target_of(op: ContractOp) -> dict[str, Any]:
     if isinstance(op, Call):
         amounts = {"deposit": str(op.deposit), "withdraw": str(op.withdraw)}
         return {"op": "call", "contract": op.contract, "method": op.method, **amounts}
-    module = {"code": to_hex(op.code), **({} if op.admin is None else {"admin": op.admin})}
+    module = {"code": to_hex(op.code), "admin": op.admin}
     if isinstance(op, Deploy):
         return {"op": "deploy", "salt": str(op.salt), **module}
     return {"op": "upgrade", "contract": op.contract, **module}
