@@ -14,8 +14,8 @@ FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout bench-scale
+.PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
+.PHONY: test-deb test-rollout bench-scale test-metering bench-contracts
 
 ## Builds target/release/witan.
 build: install
@@ -138,10 +138,20 @@ RECOVERY_SEEDS ?= 1..500
 sim-recovery:
 	WITAN_RECOVERY_SEEDS=$(RECOVERY_SEEDS) $(CAMPAIGN) sim_recovery::campaign -- --nocapture
 
+## The simulator with contracts: CONTRACT_SEEDS spread over engines, attackers, epochs, moves, pruning and recoveries.
+CONTRACT_SEEDS ?= 1..500
+sim-contracts:
+	WITAN_CONTRACT_SEEDS=$(CONTRACT_SEEDS) $(CAMPAIGN) sim_contracts::campaign -- --nocapture
+
 ## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
 FAILOVER_SEEDS ?= 1..3000
 sim-failover:
 	WITAN_FAILOVER_SEEDS=$(FAILOVER_SEEDS) $(CAMPAIGN) sim_failover::campaign -- --nocapture
+
+## Compares METERING_SEEDS generated modules with and without metering.
+METERING_SEEDS ?= 20000
+test-metering:
+	WITAN_METERING_SEEDS=$(METERING_SEEDS) $(CARGO) test --locked -p witan-wasm --lib -- --nocapture
 
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.
@@ -191,6 +201,10 @@ bench-snapshots: build
 ## Idle CPU, latency and CPU per block for 4 to 64 validators, and CPU per transaction as shards are added on other nodes.
 bench-scale: build
 	python3 bench/scale.py "$(WITAN)"
+
+## Contracts in block execution: memory, token transfers beside puts, and a full block of each kind of fuel.
+bench-contracts:
+	$(CARGO) run --release --locked -p witan-ledger --example contract_speed
 
 ## The pause in commits at an epoch change, for each kind of change.
 bench-epochs: build

@@ -6,6 +6,7 @@
 mod common;
 mod scenarios;
 mod sim_configuration;
+mod sim_contracts;
 mod sim_crossing;
 mod sim_epochs;
 mod sim_failover;

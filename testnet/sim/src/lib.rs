@@ -23,6 +23,7 @@
 //!
 //! With [`Epochs`], operators also change the validators, keys and engines, and validators lose their disks and rejoin.
 //! With [`Plan::Reads`], clients also make strict reads and consistent scans.
+//! With [`Plan::Contracts`], they also deploy, call and upgrade contracts.
 //! With [`Epochs::Recovering`], groups lose their quorum for good, and operators restore backups and recover them.
 //!
 //! # Invariants
@@ -65,7 +66,9 @@ pub use faults::pruning::RetentionFault;
 pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
-pub use report::{Across, Beside, EpochCounts, MoveCounts, ReadCounts, RecoveryCounts, Report, Violation};
+pub use report::{
+    Across, Beside, ContractCounts, EpochCounts, MoveCounts, ReadCounts, RecoveryCounts, Report, Violation,
+};
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;
 pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatures};

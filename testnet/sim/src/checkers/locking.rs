@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use witan_ledger::records::Record;
 use witan_ledger::two_phase::{CoordinatorRecord, CoordinatorStage, ParticipantRecord, ParticipantStage};
 use witan_ledger::{BlockCommit, Entry, Value};
-use witan_types::{GroupId, Height, TxId, Wire};
+use witan_types::{GroupId, Height, Key, TxId, Wire};
 
 /// Lock state observed in the blocks of all groups.
 #[derive(Debug, Default)]
@@ -35,11 +35,7 @@ impl Locking {
         }
         self.newest.insert(header.group, (header.height, header.time_ms));
         for (key, entry) in &commit.changes {
-            let (id, taken_at_ms) = match Record::of(key) {
-                Some(Record::Coordinator(id)) => (id, read(entry.as_ref()).and_then(coordinated_since)),
-                Some(Record::Participant(id)) => (id, read(entry.as_ref()).and_then(prepared_since)),
-                _ => continue,
-            };
+            let Some((id, taken_at_ms)) = lock_change(key, entry.as_ref()) else { continue };
             self.update((header.group, id), taken_at_ms, header.time_ms);
         }
     }
@@ -64,6 +60,15 @@ impl Locking {
                 self.longest_ms, self.held
             )
         })
+    }
+}
+
+/// For a write of a coordinator or participant record: its transaction, and since when that holds locks, if it does.
+pub(super) fn lock_change(key: &Key, entry: Option<&Entry>) -> Option<(TxId, Option<u64>)> {
+    match Record::of(key)? {
+        Record::Coordinator(id) => Some((id, read(entry).and_then(coordinated_since))),
+        Record::Participant(id) => Some((id, read(entry).and_then(prepared_since))),
+        _ => None,
     }
 }
 

@@ -6,6 +6,7 @@ mod accountability;
 mod agreement;
 mod bounds;
 mod conservation;
+pub(crate) mod contracts;
 mod durability;
 mod epochs;
 mod fairness;

@@ -4,6 +4,7 @@
 //! serialization, so a strict read must equal the state at one moment while it ran. A scan must equal the transactions
 //! that its blocks decide, and those must include all that were decided before it began.
 
+use super::contracts::Writes;
 use super::{CheckResult, Promise, ensure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ type State = BTreeMap<Key, Value>;
 #[derive(Debug)]
 enum Change {
     Applied(Arc<Transaction>),
-    /// A value of genesis, or the removal of an expired key.
+    /// A value of genesis, a write of a contract, or the removal of an expired key.
     Set(Key, Option<Value>),
 }
 
@@ -81,6 +82,12 @@ fn apply(state: &mut State, change: &Change) {
                 add(state, Key::balance_of(&to), Value::Balance(0), amount.cast_signed());
             }
             Op::Get { .. } | Op::Renew { .. } | Op::Approve { .. } => {}
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { deposit: 0, withdraw: 0, .. } => {}
+            Op::Call { contract, deposit, withdraw, .. } => {
+                let income = deposit.cast_signed() - withdraw.cast_signed();
+                add(state, Key::balance_of(&transaction.signer), Value::Balance(0), -income);
+                add(state, Key::balance_of(&contract), Value::Balance(0), income);
+            }
         }
     }
 }
@@ -122,6 +129,13 @@ impl ReadChecker {
         for window in self.windows.values_mut() {
             window.states.push(window.keys.iter().map(|key| self.state.get(key).cloned()).collect());
             window.states.dedup();
+        }
+    }
+
+    /// Adds the writes of the contract ops that a block decides, just before the block itself.
+    pub(crate) fn decided(&mut self, commit: &BlockCommit, writes: Writes) {
+        for (key, value) in writes {
+            self.change(commit.outcome.group, commit.outcome.height, Change::Set(key, value));
         }
     }
 

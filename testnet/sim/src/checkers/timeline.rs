@@ -3,6 +3,7 @@
 //! Groups are recovered one by one, so the checkers that span groups cannot follow a run as it goes. They replay the
 //! surviving blocks instead, which must look as if the dropped ones had never existed.
 
+use super::contracts::{ContractModel, is_call_across};
 use super::model::Model;
 use super::recorder::Recorder;
 use super::{CheckResult, Conservation, Failure, Ownership, Promise, ensure};
@@ -47,6 +48,11 @@ impl Timeline {
         self.blocks.iter().filter(move |commit| commit.outcome.group == group)
     }
 
+    /// The number of committed cross-shard transactions with contract ops.
+    pub(crate) fn calls_across(&self) -> u64 {
+        self.blocks.iter().flat_map(|commit| &commit.receipts).filter(|it| is_call_across(it)).count() as u64
+    }
+
     /// Drops a group's blocks from height `first` on, with what clients were told of them.
     pub(crate) fn drop_from(&mut self, group: GroupId, first: Height) {
         self.blocks.retain(|commit| commit.outcome.group != group || commit.outcome.height < first);
@@ -85,13 +91,15 @@ impl Timeline {
         Ok(())
     }
 
-    /// Checks slot ownership, the reference model and strict serializability, and returns the checkers' final states.
-    pub(crate) fn replay(&self, genesis: &Genesis) -> Result<(Ownership, Recorder), Failure> {
+    /// Checks slot ownership, the reference models and strict serializability, and returns the checkers' final states.
+    pub(crate) fn replay(&self, genesis: &Genesis) -> Result<(Ownership, Recorder, ContractModel), Failure> {
         self.check_causality()?;
         let (mut ownership, issued) = (Ownership::new(genesis), Conservation::new(genesis).issued);
         let (mut model, mut recorder) = (Model::default(), Recorder::default());
+        let mut contracts = ContractModel::default();
         for Submission { at_us, signed, reads_all_balances } in &self.submissions {
             model.submitted(signed);
+            contracts.submitted(signed);
             recorder.invoke(*at_us, signed);
             if *reads_all_balances {
                 recorder.reads_all_balances(signed.id());
@@ -100,7 +108,7 @@ impl Timeline {
         for commit in &self.blocks {
             let Outcome { group, height, .. } = commit.outcome;
             let verdict = ownership.executed(commit).and_then(|()| model.executed(commit, &ownership));
-            verdict.map_err(|it| Failure {
+            verdict.and_then(|()| contracts.executed(commit, &ownership)).map_err(|it| Failure {
                 what: format!("block {height} of group {group}: {}", it.what),
                 ..it
             })?;
@@ -110,7 +118,7 @@ impl Timeline {
         }
         self.expired.iter().try_for_each(|id| recorder.report(*id, false))?;
         recorder.check_history()?;
-        Ok((ownership, recorder))
+        Ok((ownership, recorder, contracts))
     }
 
     /// Checks a network at rest: every balance, counter and list length is the sum over the applied transactions.
@@ -128,6 +136,11 @@ impl Timeline {
                     Op::Transfer { to, amount } => {
                         add(&Key::balance_of(&transaction.signer), -amount.cast_signed());
                         add(&Key::balance_of(to), amount.cast_signed());
+                    }
+                    Op::Call { contract, deposit, withdraw, .. } => {
+                        let income = deposit.cast_signed() - withdraw.cast_signed();
+                        add(&Key::balance_of(&transaction.signer), -income);
+                        add(&Key::balance_of(contract), income);
                     }
                     Op::Add { key, delta } | Op::AddBounded { key, delta, .. } => add(key, *delta),
                     Op::Append { key, .. } => add(key, 1),

@@ -52,7 +52,7 @@ impl World {
     /// Checks the surviving history. No recovery may be under way.
     pub(crate) fn audit_timeline(&mut self) {
         let replayed = self.recoveries.timeline.replay(&self.genesis);
-        let verdict = replayed.map(|checkers| (self.ownership, self.recorder) = checkers);
+        let verdict = replayed.map(|checkers| (self.ownership, self.recorder, self.contracts) = checkers);
         self.record_result(verdict);
     }
 

@@ -171,7 +171,7 @@ impl World {
         if !is_last && self.random.chance(50) {
             self.take_backup();
         }
-        if self.now_us < until_us || !self.recoveries.stale.is_empty() {
+        if self.now_us < until_us || !self.recoveries.stale.is_empty() || self.lacks_calls() {
             Phase::Running { until_us }
         } else if is_last {
             self.note("the faults end".into());

@@ -76,6 +76,8 @@ pub struct Report {
     pub recoveries: RecoveryCounts,
     /// The strict reads and scans; all 0 unless the run has [`Plan::Reads`](crate::Plan::Reads).
     pub reads: ReadCounts,
+    /// The use of contracts; all 0 unless the run has [`Plan::Contracts`](crate::Plan::Contracts).
+    pub contracts: ContractCounts,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsupported: BTreeMap<usize, u32>,
@@ -185,6 +187,27 @@ pub struct ReadCounts {
     pub scans: u64,
 }
 
+/// Counts of the contract ops and their transactions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ContractCounts {
+    /// Committed deploys.
+    pub deploys: u64,
+    /// Committed upgrades.
+    pub upgrades: u64,
+    /// Committed calls.
+    pub calls: u64,
+    /// Those of them with a withdrawal.
+    pub withdrawals: u64,
+    /// Committed cross-shard transactions with contract ops.
+    pub across: u64,
+    /// Transactions in which a contract op failed.
+    pub failures: u64,
+    /// Those of them that ran out of fuel.
+    pub out_of_fuel: u64,
+}
+
 /// Counts of the recoveries, and of the situations that they met.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -255,6 +278,10 @@ impl fmt::Display for Report {
         let ReadCounts { polled, fallbacks, scans, .. } = self.reads;
         if polled + fallbacks > 0 {
             write!(f, "{polled} reads by a poll, {fallbacks} fallbacks, {scans} scans, ")?;
+        }
+        let ContractCounts { deploys, calls, across, .. } = self.contracts;
+        if deploys > 0 {
+            write!(f, "{deploys} contracts, {calls} calls, {across} cross-shard transactions on them, ")?;
         }
         let RecoveryCounts { of_root, of_shards, restores, .. } = self.recoveries;
         if of_root + of_shards > 0 {

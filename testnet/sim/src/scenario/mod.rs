@@ -229,6 +229,9 @@ pub enum CannotRun {
     /// Reads were requested together with recoveries, or with another plan than random faults.
     #[error("reads need random faults, and are not checked across recoveries: omit --recover")]
     Reads,
+    /// Contracts were requested with one shard, without epoch changes, or with another plan than random faults.
+    #[error("contracts need random faults, epoch changes and at least two shards")]
+    Contracts,
 }
 
 impl fmt::Display for Scenario {
@@ -264,7 +267,9 @@ impl fmt::Display for Scenario {
         if self.prunes() {
             f.write_str(" --prune")?;
         }
-        if self.reads() {
+        if self.has_contracts() {
+            f.write_str(" --contracts")?;
+        } else if self.reads() {
             f.write_str(" --reads")?;
         }
         if !self.members.is_empty() && prospect.is_none() {
@@ -375,6 +380,14 @@ impl Scenario {
         self.planned(plan)
     }
 
+    /// Adds contracts, with epoch changes and at least two shards. Call it after the methods that change the plan.
+    #[must_use]
+    pub fn with_contracts(self) -> Scenario {
+        let scenario = if self.has_epochs() { self } else { self.with_epochs() };
+        let plan = Plan::Contracts(Box::new(scenario.inner_plan().clone()));
+        Scenario { shards: scenario.shards.max(2), ..scenario.planned(plan) }
+    }
+
     /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
@@ -436,6 +449,9 @@ impl Scenario {
         let is_random = matches!(self.inner_plan(), Plan::Drawn | Plan::Pruning(_));
         if self.recovers() && (self.attacks != Attacks::None || self.followers == 0 || !is_random) {
             return Err(CannotRun::Recoveries);
+        }
+        if self.has_contracts() && (self.shards < 2 || !self.has_epochs() || !is_random) {
+            return Err(CannotRun::Contracts);
         }
         if self.reads() && (self.recovers() || !is_random) {
             return Err(CannotRun::Reads);
@@ -502,10 +518,16 @@ impl Scenario {
     }
 
     pub(crate) fn reads(&self) -> bool {
-        match &self.plan {
-            Plan::Epochs(_, inner) => matches!(**inner, Plan::Reads(_)),
-            plan => matches!(plan, Plan::Reads(_)),
-        }
+        matches!(self.workload_plan(), Plan::Reads(_)) || (self.has_contracts() && !self.recovers())
+    }
+
+    pub(crate) fn has_contracts(&self) -> bool {
+        matches!(self.workload_plan(), Plan::Contracts(_))
+    }
+
+    /// Returns the plan without its epoch changes.
+    fn workload_plan(&self) -> &Plan {
+        if let Plan::Epochs(_, inner) = &self.plan { inner } else { &self.plan }
     }
 
     /// The delay of the first fault, in microseconds.
@@ -513,10 +535,10 @@ impl Scenario {
         if self.reads() { crate::workload::reads::CALM_US } else { 0 }
     }
 
-    /// Returns the plan without its epoch changes and reads.
+    /// Returns the plan without its epoch changes, reads and contracts.
     pub(crate) fn inner_plan(&self) -> &Plan {
         let mut plan = &self.plan;
-        while let Plan::Epochs(_, inner) | Plan::Reads(inner) = plan {
+        while let Plan::Epochs(_, inner) | Plan::Reads(inner) | Plan::Contracts(inner) = plan {
             plan = inner;
         }
         plan

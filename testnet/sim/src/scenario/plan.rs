@@ -75,6 +75,9 @@ pub enum Plan {
     /// A plan of random faults in which clients also make strict reads and consistent scans. The faults start later, to
     /// show how many reads need no transaction. It goes inside [`Plan::Epochs`].
     Reads(Box<Plan>),
+    /// A plan of random faults in which clients also deploy, call and upgrade contracts. Without recoveries, it includes
+    /// [`Plan::Reads`]. It goes inside [`Plan::Epochs`], and needs several shards.
+    Contracts(Box<Plan>),
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -125,7 +128,7 @@ impl World {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         match self.scenario.inner_plan() {
-            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) => {
+            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
                 if self.scenario.reads() {
@@ -171,7 +174,8 @@ impl World {
     /// Runs the plan's action that is due.
     pub(crate) fn plan_step(&mut self) {
         match *self.scenario.inner_plan() {
-            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) => {}
+            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) => {}
+            Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) => {}
             Plan::CrashInMove { .. } => {
                 (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
                 self.apply_faults();

@@ -1,5 +1,6 @@
 //! The client workload: seeded random transactions, some of them cross-shard if there are several shards.
 
+use super::contracts::Contracts;
 use crate::random::Random;
 use crate::scenario::{LIFETIME_MS, LONG_LIFETIME_MS, Scenario};
 use std::collections::BTreeMap;
@@ -79,6 +80,7 @@ fn drawn<T: Clone>(list: &[T], random: &mut Random) -> Option<T> {
 pub(crate) struct Clients {
     chain: ChainId,
     shards: BTreeMap<GroupId, ShardKeys>,
+    pub(crate) contracts: Contracts,
     /// Percentage of cross-shard transactions.
     across: u64,
     lifetime_ms: u64,
@@ -90,10 +92,13 @@ impl Clients {
     pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> Clients {
         let shards = scenario.groups().map(|group| (group, ShardKeys::new(scenario, genesis, group)));
         let across = scenario.cross_shard_percent().unwrap_or(CROSS_SHARD_PERCENT);
-        let lifetime_ms = if scenario.has_moves() { super::moves::LIFETIME_MS } else { LIFETIME_MS };
+        // Transactions queue for contracts, and a run cannot end before the queue has drained or expired.
+        let is_short = scenario.has_moves() || scenario.has_contracts();
+        let lifetime_ms = if is_short { super::moves::LIFETIME_MS } else { LIFETIME_MS };
         Clients {
             chain: genesis.chain(),
             shards: shards.collect(),
+            contracts: Contracts::new(scenario, genesis),
             across,
             lifetime_ms: scenario.lifetime_ms(lifetime_ms),
             long_lifetime_ms: scenario.lifetime_ms(LONG_LIFETIME_MS),
@@ -115,6 +120,26 @@ impl Clients {
     pub(crate) fn on_leases(&mut self, random: &mut Random, wall_ms: u64) -> Option<SignedTransaction> {
         let (group, body) = (self.draw(random)?, super::leases::body(random));
         self.sign(random, wall_ms.saturating_add(self.lifetime_ms), group, body)
+    }
+
+    /// Generates a transaction on contracts, which may include a plain op of any shard.
+    pub(super) fn on_contracts(
+        &mut self,
+        random: &mut Random,
+        wall_ms: u64,
+        is_deployed: impl Fn(&Account) -> bool,
+    ) -> Option<SignedTransaction> {
+        let (group, shard) = (self.draw(random)?, self.shards.get(&self.draw(random)?)?);
+        let plain = match random.below(3) {
+            0 => shard.transfer(random),
+            1 => Op::Add { key: drawn(&shard.counters, random)?, delta: 1 },
+            _ => Op::Put { key: drawn(&shard.keys, random)?, value: random.number().to_le_bytes().to_vec() },
+        };
+        let expires_at_ms = wall_ms.saturating_add(self.lifetime_ms);
+        match self.contracts.body(random, plain, is_deployed)? {
+            (body, Some(signer)) => Some(self.sign_as(&signer, expires_at_ms, body)),
+            (body, None) => self.sign(random, expires_at_ms, group, body),
+        }
     }
 
     /// Generates a transaction for `group` that lives long enough for a healthy network to commit it. With `reads_all`
@@ -229,10 +254,11 @@ impl Clients {
         self.sign(random, wall_ms.saturating_add(self.lifetime_ms), group, (vec![], ops))
     }
 
-    /// Returns the keys of all client balances.
+    /// Returns the keys of the balances of all clients and contracts.
     fn balances(&self) -> impl Iterator<Item = Key> {
         let signers = self.shards.values().flat_map(|shards| &shards.signers);
-        signers.map(|key| Key::balance_of(&Account(key.public())))
+        let accounts = signers.map(|key| Account(key.public()));
+        accounts.chain(self.contracts.addresses.iter().copied()).map(|account| Key::balance_of(&account))
     }
 
     /// Whether a transaction reads every balance and does nothing else.
@@ -266,10 +292,13 @@ impl Clients {
         random: &mut Random,
         expires_at_ms: u64,
         group: GroupId,
-        (checks, ops): Body,
+        body: Body,
     ) -> Option<SignedTransaction> {
-        let shards = self.shards.get(&group)?;
-        let signer = drawn(&shards.signers, random)?;
+        let signer = drawn(&self.shards.get(&group)?.signers, random)?;
+        Some(self.sign_as(&signer, expires_at_ms, body))
+    }
+
+    fn sign_as(&mut self, signer: &SecretKey, expires_at_ms: u64, (checks, ops): Body) -> SignedTransaction {
         self.salt += 1;
         let transaction = Transaction {
             chain: self.chain,
@@ -279,7 +308,7 @@ impl Clients {
             checks,
             ops,
         };
-        Some(transaction.sign(&signer))
+        transaction.sign(signer)
     }
 }
 

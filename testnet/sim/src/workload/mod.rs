@@ -1,6 +1,7 @@
 //! Simulated clients and operators.
 
 pub(crate) mod clients;
+pub(crate) mod contracts;
 pub(crate) mod flood;
 mod leases;
 mod membership;

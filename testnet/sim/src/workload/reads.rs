@@ -1,6 +1,7 @@
 //! The clients that make strict reads and consistent scans, in runs with [`Plan::Reads`](crate::Plan::Reads). As on a real
 //! node, a read without a cut becomes a transaction.
 
+use super::contracts;
 use crate::checkers::CheckResult;
 use crate::checkers::reads::ReadChecker;
 use crate::report::ReadCounts;
@@ -10,6 +11,7 @@ use witan_ledger::execute::keys;
 use witan_ledger::reads::Cut;
 use witan_ledger::{BlockCommit, Entry, Read, Receipt, TransactionOutcome, slot_of};
 use witan_replica::host::{NoCut, Subject};
+use witan_types::contract::event_count_key;
 use witan_types::{GroupId, Height, Key, SignedTransaction};
 
 /// The start of the reads, in microseconds.
@@ -48,7 +50,11 @@ impl World {
         if self.random.chance(SCAN_PERCENT) {
             self.scan();
         } else {
-            let keys = self.clients.keys_to_read(&mut self.random, self.scenario.has_moves());
+            let keys = if self.scenario.has_contracts() && self.random.chance(contracts::PERCENT) {
+                self.clients.contracts.keys_to_read(&mut self.random)
+            } else {
+                self.clients.keys_to_read(&mut self.random, self.scenario.has_moves())
+            };
             self.read_strictly(keys);
         }
     }
@@ -57,7 +63,10 @@ impl World {
     pub(crate) fn follow_up(&mut self, commit: &BlockCommit) {
         for receipt in &commit.receipts {
             let Some(transaction) = self.reads.checker.transaction(&receipt.id) else { continue };
-            let keys = keys(transaction).map(|key| key.into_owned()).collect();
+            // Every write of a contract changes its event count.
+            let contracts = transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer));
+            let counts = contracts.map(|contract| event_count_key(&contract));
+            let keys = keys(transaction).map(|key| key.into_owned()).chain(counts).collect();
             if self.healed_us.is_none() && self.random.chance(FOLLOW_UP_PERCENT) {
                 self.schedule(0, SimEvent::Read(keys));
             }
@@ -162,7 +171,8 @@ impl World {
         self.reads.counts.polled += 1;
         let entries: Vec<Option<Entry>> = reads.iter().map(|read| read.entry.clone()).collect();
         self.reads.checker.end(number, &entries, clock_ms)?;
-        // The history of lists and the sum of balances are checked independently.
+        // The books of contracts, the history of lists and the sum of balances are checked independently.
+        self.audit_read(&reads)?;
         let (outcome, expires_at_ms) =
             (TransactionOutcome::Applied { reads }, signed.transaction.expires_at_ms);
         let receipt = Receipt { id: signed.id(), expires_at_ms, index: 0, outcome, participants: Vec::new() };
@@ -192,7 +202,8 @@ impl World {
             rows.insert(key.clone(), entry);
         }
         self.reads.counts.scans += 1;
-        checker.check_scan(&heights, earlier, &rows)
+        checker.check_scan(&heights, earlier, &rows)?;
+        self.audit(rows.iter())
     }
 
     /// Forgets the reads of a node that has crashed.

@@ -31,9 +31,10 @@ impl World {
         }
         if self.scenario.recovers() {
             self.extend_timeline(commit);
-        } else if self.scenario.has_moves() {
+        } else if self.scenario.has_moves() || self.scenario.has_contracts() {
             let verdict =
                 self.ownership.executed(commit).and_then(|()| self.model.executed(commit, &self.ownership));
+            let verdict = verdict.and_then(|()| self.check_contract_block(commit));
             self.record_group_result(group, verdict);
             self.count_move_step(commit);
         }

@@ -1,11 +1,13 @@
 //! The discrete-event loop and the state of a run: nodes, network, clocks and checkers.
 
+mod contracts;
 mod delivery;
 mod epochs;
 mod phases;
 mod sampling;
 
 use crate::checkers::Ownership;
+use crate::checkers::contracts::ContractModel;
 use crate::checkers::group::GroupCheckers;
 use crate::checkers::model::Model;
 use crate::checkers::recorder::Recorder;
@@ -190,6 +192,7 @@ pub(crate) struct World {
     pub(crate) conservation: Conservation,
     pub(crate) recorder: Recorder,
     pub(crate) model: Model,
+    pub(crate) contracts: ContractModel,
     pub(crate) locking: Locking,
     pub(crate) ownership: Ownership,
     pub(crate) moves: MoveWorkload,
@@ -235,8 +238,7 @@ impl World {
         let mut random = Random::of(scenario.seed);
         let places = scenario.attackers();
         let attackers = attackers(&scenario, &places, &genesis);
-        let mut homes: Vec<usize> = (0..scenario.all_nodes()).collect();
-        homes.extend(attackers.twins().originals());
+        let homes: Vec<usize> = (0..scenario.all_nodes()).chain(attackers.twins().originals()).collect();
         let keys: Vec<_> = (0..scenario.all_nodes()).map(|at| scenario.validator_keys(at)).collect();
         let public = keys.iter().map(|keys| keys.iter().map(SecretKey::public).collect()).collect();
         let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
@@ -255,6 +257,7 @@ impl World {
             conservation: Conservation::new(&genesis),
             recorder: Recorder::default(),
             model: Model::default(),
+            contracts: ContractModel::default(),
             locking: Locking::default(),
             ownership: Ownership::new(&genesis),
             moves: MoveWorkload::default(),
@@ -476,6 +479,9 @@ impl World {
 
 /// Draws the mean interval between client transactions, in microseconds.
 fn client_pause_us(scenario: &Scenario, random: &mut Random) -> u64 {
+    if scenario.has_contracts() {
+        return crate::workload::contracts::PAUSE_US;
+    }
     let drawn_us = [20_000, 40_000, 100_000].get(random.index(3)).copied().unwrap_or(40_000);
     // Transactions take most of a run's CPU time, which runs with epochs spend on more seeds.
     let drawn_us = if scenario.has_epochs() { 3 * drawn_us } else { drawn_us };

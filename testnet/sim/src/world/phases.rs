@@ -7,6 +7,7 @@ use crate::faults::{SimFault, pruning};
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, Epochs, GROUP};
+use crate::workload::contracts;
 use witan_ledger::execute::groups_of;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
@@ -50,8 +51,10 @@ impl World {
         let pause = self.random.within(1..=2 * self.client_pause_us);
         self.schedule(pause, SimEvent::ClientTick);
         let wall_ms = self.wall_ms();
-        // Runs with moves have epochs too, and so reach the newest protocol version.
-        let transaction = if self.scenario.has_moves() && self.random.chance(LEASE_PERCENT) {
+        // Runs with contracts or moves have epochs too, and so reach the newest protocol version.
+        let transaction = if self.scenario.has_contracts() && self.random.chance(contracts::PERCENT) {
+            self.contract_transaction()
+        } else if self.scenario.has_moves() && self.random.chance(LEASE_PERCENT) {
             self.clients.on_leases(&mut self.random, wall_ms)
         } else {
             self.clients.next(&mut self.random, wall_ms)
@@ -84,6 +87,9 @@ impl World {
             self.reads.checker.submitted(transaction);
         }
         self.model.submitted(transaction);
+        if self.scenario.has_contracts() {
+            self.contracts.submitted(transaction);
+        }
         self.recorder.invoke(self.now_us, transaction);
         if self.clients.reads_all_balances(transaction) {
             self.recorder.reads_all_balances(transaction.id());
@@ -103,7 +109,8 @@ impl World {
         }
         let kinds = self.faults.counts.len();
         let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
-        self.counts = self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS;
+        self.counts =
+            self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS && !self.lacks_calls();
         if self.scenario.has_moves() {
             self.counts &=
                 self.move_counts().done >= MIN_MOVES && (!self.scenario.reshards() || self.has_resharded());

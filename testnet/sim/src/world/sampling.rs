@@ -139,6 +139,9 @@ impl World {
         if self.scenario.has_moves() {
             self.record_result(self.ownership.at_rest(self.directory.slots()));
         }
+        if self.scenario.has_contracts() {
+            self.record_result(self.check_contracts_at_rest());
+        }
         // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
         if matches!(*self.scenario.inner_plan(), Plan::CrashAt { .. }) {
             let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
@@ -192,6 +195,7 @@ impl World {
             moves: self.move_counts(),
             recoveries: self.recoveries.counts,
             reads: self.reads.counts,
+            contracts: self.contracts.counts,
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,
