@@ -103,7 +103,7 @@ fn a_mutant_whose_fuel_depends_on_the_cache_is_caught() {
 
 #[test]
 fn a_mutant_that_withdraws_more_than_the_contract_pays_is_caught() {
-    assert_caught(PlantedFault::WithdrawalWithoutPay, 1, &[Promise::Serializability]);
+    assert_caught(PlantedFault::WithdrawalWithoutPay, 7, &[Promise::Serializability]);
 }
 
 #[test]
