@@ -31,6 +31,7 @@ fn a_client_of_any_language_finds_what_is_written() {
 fn requests_at_random_are_answered_and_cost_nobody_anything() {
     in_two_groups(EngineKind::HotStuff, &[0, 1, 2], async |testnet| {
         let world = World::make(testnet).await;
+        world.deploy(testnet).await;
         fuzz::requests_at_random(testnet, &world).await;
     });
 }
@@ -41,7 +42,9 @@ async fn what_is_written(testnet: &mut Testnet) {
     protocol::http(testnet).await;
     protocol::websocket(testnet).await;
     methods::every_method(testnet, &world).await;
-    examples::every_example(testnet).await;
+    world.deploy(testnet).await;
+    methods::every_contract_method(testnet, &world).await;
+    examples::every_example(testnet, &world).await;
     let mut met = errors::while_it_works(testnet, &world).await;
     limits::by_default(testnet).await;
     limits::subscriptions(testnet).await;

@@ -23,6 +23,7 @@ mod command;
 mod conditions;
 mod configuration;
 mod conformance;
+mod contracts;
 mod copied_network;
 mod crashes;
 mod epochs;

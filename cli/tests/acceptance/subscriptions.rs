@@ -72,7 +72,7 @@ async fn next<S: Follow>(following: &mut Following<S>) -> Option<S::News> {
 }
 
 /// Whether the node may be back later: it is down, or starts.
-fn is_away(error: &ClientError) -> bool {
+pub(crate) fn is_away(error: &ClientError) -> bool {
     matches!(error, ClientError::Transport { .. }) || error.rpc().is_some_and(RpcError::retryable)
 }
 

@@ -81,6 +81,28 @@ fn parameters(world: &World) -> Vec<Wrong> {
     ]
 }
 
+fn contracts(world: &World) -> Vec<Wrong> {
+    let query = |method: &str, input: &str| json!({"contract": world.contract.to_string(), "method": method, "input": input});
+    let mut unsigned = world.unsigned.clone();
+    unsigned["ops"] = json!([{"op": "call", "contract": "nobody", "method": "supply", "fuel": 0}]);
+    let far = json!({"contract": world.contract.to_string(), "method": "supply", "at": 1_u64 << 40});
+    vec![
+        parameter("contract_get", json!({"contract": "0x00"}), "contract"),
+        parameter("contract_query", query("_init", "0x"), "method"),
+        parameter("contract_query", query("supply", "text"), "input"),
+        parameter("contract_query", query("supply", &format!("0x{}", "00".repeat(65_537))), "input"),
+        parameter("contract_estimate", json!({ "unsigned": unsigned }), "unsigned.ops[0].contract"),
+        wrong(
+            "contract_get",
+            json!({"contract": world.accounts[0]}),
+            -32030,
+            "NOT_FOUND",
+            json!({"what": "<text>"}),
+        ),
+        wrong("contract_query", far, -32032, "FUTURE_HEIGHT", json!({"height": "<number>"})),
+    ]
+}
+
 fn places(world: &World) -> Vec<Wrong> {
     let key = hex_key(&world.keys[0]);
     let far = 1_u64 << 40;
@@ -149,7 +171,7 @@ pub(crate) async fn while_it_works(testnet: &Testnet, world: &World) -> BTreeSet
         let data = json!({"detail": "<text>", "retryable": false});
         wrong("tx_submit", json!({"tx": tx}), -32020, reason, data)
     });
-    for wrong in parameters(world).into_iter().chain(places(world)).chain(rejected) {
+    for wrong in parameters(world).into_iter().chain(places(world)).chain(contracts(world)).chain(rejected) {
         different.extend(faults(&mut both, &wrong).await);
         codes.insert(wrong.code);
     }

@@ -3,6 +3,7 @@
 use super::both::{Both, check_error};
 use super::shape::violates;
 use super::wire::Socket;
+use super::world::World;
 use crate::network::Testnet;
 use serde_json::{Map, Value, json};
 use witan_rpc::Encoding;
@@ -11,7 +12,7 @@ use witan_testnet::unix_ms;
 use witan_types::Account;
 
 /// Tries the example of every method.
-pub(crate) async fn every_example(testnet: &Testnet) {
+pub(crate) async fn every_example(testnet: &Testnet, world: &World) {
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let mut both = Both::connect(rpc).await;
     let document = both.result("rpc.discover", json!({})).await;
@@ -23,7 +24,7 @@ pub(crate) async fn every_example(testnet: &Testnet) {
             continue;
         };
         salt += 1;
-        let params = made_ours(testnet, example, salt);
+        let params = made_ours(testnet, world, example, salt);
         if method["x-subscription"].is_object() {
             starts(rpc, method, &params).await;
             continue;
@@ -42,8 +43,8 @@ pub(crate) async fn every_example(testnet: &Testnet) {
     both.result("fault_clear", json!({})).await;
 }
 
-/// The parameters of an example, with its transactions signed for this network.
-fn made_ours(testnet: &Testnet, example: &Value, salt: u64) -> Value {
+/// The parameters of an example, with its transactions signed for this network, and this network's contract.
+fn made_ours(testnet: &Testnet, world: &World, example: &Value, salt: u64) -> Value {
     let given = example["params"].as_array().unwrap().iter();
     let own = |parameter: &Value| {
         let (name, value) = (parameter["name"].as_str().unwrap(), &parameter["value"]);
@@ -51,6 +52,7 @@ fn made_ours(testnet: &Testnet, example: &Value, salt: u64) -> Value {
             ("tx", Value::Object(_)) => signed(testnet, value, salt),
             ("txs", Value::Array(txs)) => txs.iter().map(|value| signed(testnet, value, salt)).collect(),
             ("unsigned", Value::Object(_)) => Value::Object(unsigned(testnet, value, salt)),
+            ("contract", _) => world.contract.to_string().into(),
             _ => value.clone(),
         };
         (name.to_owned(), value)
@@ -86,4 +88,14 @@ async fn starts(rpc: &str, method: &Value, params: &Value) {
         check_error(&answer["error"]);
     }
     assert!(answer["result"].is_string(), "{request}: {answer}");
+    let unsubscribe = method["name"].as_str().unwrap().replace("_subscribe", "_unsubscribe");
+    let request = json!({"jsonrpc": "2.0", "id": 2, "method": unsubscribe, "params": [answer["result"]]});
+    assert!(socket.send(request.to_string().as_bytes()).await);
+    // Notifications may come first, and a subscription may have ended by itself.
+    loop {
+        let answer: Value = serde_json::from_slice(&socket.text().await).unwrap();
+        if answer["id"] == 2 {
+            return assert!(answer["result"].is_boolean(), "{request}: {answer}");
+        }
+    }
 }

@@ -7,6 +7,7 @@ mod maker;
 
 use super::wire::{Http, Socket};
 use super::world::{World, hex, hex_key, keys};
+use crate::contracts::transfer;
 use crate::network::{Testnet, put};
 use futures::future::join_all;
 use maker::{Expected, Maker, Message};
@@ -15,7 +16,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Instant;
 use witan_rpc::Encoding;
-use witan_rpc::transaction_json::signed_to_json;
+use witan_rpc::encoding::write_hex;
+use witan_rpc::transaction_json::{signed_to_json, unsigned_to_json};
 
 /// Requests in `make test`.
 const REQUESTS: usize = 5_000;
@@ -189,13 +191,16 @@ async fn next_answer(socket: &mut Socket) -> Result<String, String> {
 /// Right values of parameters: what the network holds, and transactions it has not seen.
 async fn known(testnet: &Testnet, world: &World) -> BTreeMap<String, Vec<Value>> {
     let [first, second] = keys(testnet, "fuzz").await;
+    let payee = world.accounts[1].parse().unwrap();
+    let call = || transfer(world.contract, payee, 1);
     let mut txs: Vec<Value> = Vec::new();
     for number in 0..200 {
         let value = number.to_string();
-        let one = match number % 4 {
+        let one = match number % 5 {
             0 => vec![put(&first, &value)],
             1 => vec![put(&second, &value)],
             2 => vec![put(&first, &value), put(&second, &value)],
+            3 => vec![put(&second, &value), call()],
             _ => vec![put(&format!("fuzz/{number}"), &value)],
         };
         let signed = testnet.signed(one);
@@ -207,6 +212,7 @@ async fn known(testnet: &Testnet, world: &World) -> BTreeMap<String, Vec<Value>>
     }
     let hex_keys: Vec<Value> =
         world.keys.iter().chain([&first, &second]).map(|key| hex_key(key).into()).collect();
+    let unsigned_call = unsigned_to_json(&testnet.unsigned(0, vec![call()]), Encoding::Hex);
     let ids = [&world.committed.0, &world.crossing].map(|id| json!(id));
     [
         ("key", hex_keys.clone()),
@@ -214,7 +220,11 @@ async fn known(testnet: &Testnet, world: &World) -> BTreeMap<String, Vec<Value>>
         ("start", hex_keys),
         ("end", vec!["0x67".into(), "0xff".into()]),
         ("tx", txs),
-        ("unsigned", vec![world.unsigned.clone()]),
+        ("unsigned", vec![world.unsigned.clone(), unsigned_call.into()]),
+        ("contract", vec![world.contract.to_string().into(), json!(world.accounts[0])]),
+        ("method", ["supply", "balance", "transfer", "absent"].map(Value::from).into()),
+        ("input", vec!["0x".into(), write_hex(&payee.0.0).into(), write_hex(&[0; 48]).into()]),
+        ("signer", world.accounts.iter().map(|account| json!(account)).collect()),
         ("account", world.accounts.iter().map(|account| json!(account)).collect()),
         ("txId", ids.into()),
         ("height", (1..20).map(Value::from).collect()),

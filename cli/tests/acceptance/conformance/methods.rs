@@ -2,6 +2,7 @@
 //! method of the live OpenRPC document that stands in none of them fails the suite.
 
 mod chain;
+mod contract;
 mod group;
 mod membership;
 mod network;
@@ -27,7 +28,7 @@ pub(crate) fn case(method: &'static str, params: Value, answer: Value) -> Case {
     Case { method, params, answer }
 }
 
-/// Every case.
+/// Every case that needs no contract.
 pub(crate) fn cases(world: &World) -> Vec<Case> {
     let of_each =
         [network::cases, group::cases, chain::cases, membership::cases, transaction::cases, state::cases];
@@ -35,7 +36,7 @@ pub(crate) fn cases(world: &World) -> Vec<Case> {
 }
 
 /// Methods of the document without a case here, each with the reason.
-const EXEMPT: [(&str, &str); 10] = [
+const EXEMPT: [(&str, &str); 12] = [
     ("chain_recover", "it needs a lost quorum: see epochs.rs"),
     ("chain_subscribeBlocks", "subscriptions have a story of their own"),
     ("chain_unsubscribeBlocks", "subscriptions have a story of their own"),
@@ -43,6 +44,8 @@ const EXEMPT: [(&str, &str); 10] = [
     ("tx_unsubscribe", "subscriptions have a story of their own"),
     ("state_subscribe", "subscriptions have a story of their own"),
     ("state_unsubscribe", "subscriptions have a story of their own"),
+    ("contract_subscribeEvents", "it needs events: see contracts/swaps/events.rs"),
+    ("contract_unsubscribeEvents", "examples.rs ends a subscription"),
     ("consensus_subscribe", "subscriptions have a story of their own"),
     ("consensus_unsubscribe", "subscriptions have a story of their own"),
     ("fault_set", "what it breaks is the faults' story"),
@@ -53,15 +56,24 @@ const LACKS_A_GROUP: &str = "n3";
 /// Methods that read groups where the node is alone: one that lacks a group names those that have it.
 const OF_ALL_GROUPS: [&str; 4] = ["state_scan", "state_history", "tx_list", "tx_simulate"];
 
-/// Calls every method at every node over both transports, by name and by position.
+/// Checks that every method has a case, and runs those that need no contract.
 pub(crate) async fn every_method(testnet: &Testnet, world: &World) {
-    let cases = cases(world);
+    let all: Vec<Case> = cases(world).into_iter().chain(contract::cases(world)).collect();
+    every_method_has_a_case(&testnet.client("n0").discover().await.unwrap(), &all);
+    run(testnet, world, &cases(world)).await;
+}
+
+pub(crate) async fn every_contract_method(testnet: &Testnet, world: &World) {
+    run(testnet, world, &contract::cases(world)).await;
+}
+
+/// Runs cases at every node over both transports, by name and by position.
+async fn run(testnet: &Testnet, world: &World, cases: &[Case]) {
     let mut faults = Vec::new();
     for node in testnet.names() {
         let mut both = Both::connect(&testnet.network.node(&node).unwrap().rpc).await;
         let document = both.result("rpc.discover", json!({})).await;
-        every_method_has_a_case(&document, &cases);
-        for case in &cases {
+        for case in cases {
             let Some(method) = method_of(&document, case.method) else { continue };
             let of_all_groups = OF_ALL_GROUPS.contains(&case.method)
                 || (case.params["prove"] == true && case.params["txId"] == world.crossing);

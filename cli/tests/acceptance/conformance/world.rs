@@ -1,5 +1,7 @@
 //! What the network holds when its methods are tried.
 
+use crate::contracts::{SUPPLY, TOKEN, deployment};
+use crate::epochs::govern;
 use crate::network::{Testnet, put};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -25,6 +27,9 @@ pub(crate) struct World {
     pub(crate) fresh: Vec<SignedTransaction>,
     /// A transaction's JSON form without signature.
     pub(crate) unsigned: Value,
+    /// A token in group 1, which exists after [`World::deploy`].
+    pub(crate) contract: Account,
+    deploy: Op,
 }
 
 /// A key of each group, under a common start.
@@ -76,6 +81,18 @@ impl World {
             "ops": [{"op": "put", "key": "0x61", "value": "0x"}, {"op": "add", "key": "0x62", "delta": "-5"},
                 {"op": "append", "key": "0x63", "value": "0xff"}, {"op": "delete", "key": "0x64"},
                 {"op": "get", "key": "0x65"}, {"op": "transfer", "to": other, "amount": "1"}]});
-        World { keys, committed, crossing, accounts: [own, other], chain, fresh: fresh.collect(), unsigned }
+        let (deploy, contract) = deployment(testnet, 0, 1, TOKEN, &SUPPLY.to_le_bytes()).await;
+        let (accounts, fresh) = ([own, other], fresh.collect());
+        World { keys, committed, crossing, accounts, chain, fresh, unsigned, contract, deploy }
+    }
+
+    /// Raises the protocol version, and deploys the contract.
+    pub(crate) async fn deploy(&self, testnet: &Testnet) {
+        govern(testnet, "chain upgrade").await;
+        testnet.settled().await;
+        let deploy = testnet.signed(vec![self.deploy.clone()]);
+        let status = testnet.client("n0").submit(&deploy, Wait::Applied, PATIENCE).await.unwrap();
+        assert_eq!(status.status, TransactionState::Committed, "{status:?}");
+        testnet.settled().await;
     }
 }
