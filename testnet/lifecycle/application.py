@@ -27,6 +27,14 @@ def outcome(status: str, reason: str | None, reads: Iterable[witan.Entry] = ()) 
     return {"is": "outcome", "status": status, "reason": reason, "reads": [entry(read) for read in reads]}
 
 
+def balances(values: Iterable[bytes]) -> Json:
+    return {"is": "balances", "balances": [str(int.from_bytes(value, "little")) for value in values]}
+
+
+def from_hex(text: str) -> bytes:
+    return bytes.fromhex(text.removeprefix("0x"))
+
+
 def failure(error: Exception) -> Json:
     cause = error.__cause__ if isinstance(error, witan.OutcomeUnknownError) else error
     return {"reason": cause.reason if isinstance(cause, witan.RpcError) else None, "message": repr(cause)}
@@ -42,6 +50,20 @@ async def submitted(submission: Awaitable[witan.Outcome]) -> Json:
     except witan.WitanError as error:
         return outcome("rejected", failure(error)["reason"])
     return outcome(result.status, result.reason, result.reads)
+
+
+async def use_tokens(client: witan.AsyncClient, request: Json) -> Json:
+    match request["op"]:
+        case "pay":
+            calls = [witan.Call(token, "transfer", from_hex(request["input"])) for token in request["tokens"]]
+            # The calls' results are no lists.
+            return {**await submitted(client.transact(calls)), "reads": []}
+        case "queryBalance":
+            result = await client.query_contract(request["token"], "balance", from_hex(request["input"]))
+            return balances([result.output])
+        case _:
+            reads = await client.get_many([from_hex(key) for key in request["keys"]], strict=True)
+            return balances(read.as_bytes() if read.type else b"" for read in reads)
 
 
 class Application:
@@ -77,13 +99,15 @@ class Application:
                 checks = [witan.VersionIs(guard["key"], int(guard["version"]))] if guard else []
                 return await submitted(client.transact([*appends, *map(witan.Get, plan["gets"])], checks=checks))
             case "submit":
-                signed = witan.SignedTransaction.from_bytes(bytes.fromhex(request["signed"]["tx"][2:]))
+                signed = witan.SignedTransaction.from_bytes(from_hex(request["signed"]["tx"]))
                 return await submitted(client.submit(signed, wait=request["wait"]))
             case "status":
                 status = await client.status(request["txId"])
                 return outcome(status.status, status.reason, status.reads)
             case "read":
                 return entries(await client.get_many(request["keys"], strict=request["strict"]))
+            case "pay" | "queryBalance" | "readBalances":
+                return await use_tokens(client, request)
             case "trust":
                 self._verifier = witan.Verifier.from_checkpoint(request["checkpoint"])
                 return {"is": "done"}

@@ -21,6 +21,12 @@ interface Follow {
   waitMs: number;
 }
 
+interface Pay {
+  op: "pay";
+  tokens: string[];
+  input: string;
+}
+
 type Wait = NonNullable<witan.SubmitOptions["wait"]>;
 type Nodes = [string, ...string[]];
 type Change = witan.Subscriptions["state_subscribe"]["news"];
@@ -29,13 +35,16 @@ type Request =
   | { op: "submit"; signed: witan.Signed; wait: Wait }
   | { op: "status" | "proveOutcome"; txId: string }
   | { op: "read"; keys: string[]; strict: boolean }
+  | { op: "queryBalance"; token: string; input: string }
+  | { op: "readBalances"; keys: string[] }
   | { op: "trust"; checkpoint: witan.Checkpoint }
   | { op: "prove"; key: string }
   | { op: "verify"; key: string; proof: string; epochProof: string; checkpoint: witan.Checkpoint }
   | { op: "lock"; key: string; ttlMs: number; waitMs: number }
   | { op: "hold"; waitMs: number }
   | { op: "release" }
-  | Follow;
+  | Follow
+  | Pay;
 
 interface Mirror {
   subscription: witan.Subscription<Change>;
@@ -95,6 +104,19 @@ async function submit(nodes: Nodes, signed: witan.Signed, wait: Wait): Promise<o
   }
 }
 
+async function pay(nodes: Nodes, { tokens, input }: Pay): Promise<object> {
+  const ops = tokens.map((contract) => ({ op: "call" as const, contract, method: "transfer", input: witan.fromHex(input) }));
+  const draft = { chain: verifier.chain, signer: signer.address, ops, expiresAtMs: Date.now() + TIMEOUT_MS };
+  const estimated = await witan.estimatedTransaction(nodes, draft, { timeoutMs: TIMEOUT_MS / 5 });
+  // The calls' results are no lists.
+  return { ...(await submit(nodes, witan.sign(estimated, signer), "applied")), reads: [] };
+}
+
+function balances(values: Uint8Array[]): object {
+  const amount = (bytes: Uint8Array) => bytes.reduceRight((sum, byte) => (sum << 8n) + BigInt(byte), 0n);
+  return { is: "balances", balances: values.map((bytes) => String(amount(bytes))) };
+}
+
 async function collect(mirror: Mirror): Promise<void> {
   try {
     for await (const change of mirror.subscription) mirror.changes.push(change);
@@ -135,6 +157,16 @@ async function handle(nodes: Nodes, request: Request): Promise<object> {
     case "read": {
       const { items } = await client.call("state_getMany", { keys: request.keys, strict: request.strict, encoding });
       return { is: "entries", entries: items.map(entry) };
+    }
+    case "pay":
+      return pay(nodes, request);
+    case "queryBalance": {
+      const query = { contract: request.token, method: "balance", input: witan.fromHex(request.input), timeoutMs: TIMEOUT_MS };
+      return balances([(await witan.queryContract(nodes, query)).output]);
+    }
+    case "readBalances": {
+      const { items } = await client.call("state_getMany", { keys: request.keys, strict: true });
+      return balances(items.map(({ value }) => witan.fromHex(typeof value === "string" ? value : "0x")));
     }
     case "trust":
       verifier = witan.Verifier.fromCheckpoint(request.checkpoint);

@@ -10,9 +10,11 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::process::Command;
+use witan_checks::slot_map;
+use witan_ledger::SlotMap;
 use witan_localnet::local::{DEFAULT_NAME, Network, Spec};
 use witan_rpc::{Client, MembershipView, Order, ShardState, ShardView, Standing, ValidatorState};
-use witan_types::{EngineKind, GroupId};
+use witan_types::{EngineKind, GroupId, Key};
 
 pub(crate) const MAX_TX_LIFETIME: Duration = Duration::from_secs(10);
 /// The time for anything that must happen eventually.
@@ -22,6 +24,8 @@ pub(crate) const POLL: Duration = Duration::from_millis(500);
 pub(crate) const FULL_NODES: [&str; 2] = ["n0", "n5"];
 /// The development account that has a quota, so that some submissions are rejected.
 pub(crate) const THROTTLED_ACCOUNT: usize = 4;
+/// The development account that deploys the tokens.
+pub(crate) const ISSUER_ACCOUNT: usize = 6;
 /// Blocks of ports, below those that other local networks pick. A stopped node's ports thus stay free.
 const PORTS: std::ops::Range<u16> = 10_000..20_000;
 const PORTS_PER_RUN: usize = 1000;
@@ -62,6 +66,8 @@ pub(crate) struct Cluster {
     nodes: RefCell<Vec<Node>>,
     /// The nodes that have lost their disks since the network last settled. No other may lose its vote.
     wiped: RefCell<BTreeSet<String>>,
+    /// As of the last time that the network settled.
+    slots: RefCell<Option<SlotMap>>,
     _port_reservation: TcpListener,
 }
 
@@ -89,6 +95,7 @@ impl Cluster {
             binary,
             nodes: RefCell::default(),
             wiped: RefCell::default(),
+            slots: RefCell::default(),
             _port_reservation: reservation,
         })
     }
@@ -121,6 +128,11 @@ impl Cluster {
 
     pub(crate) fn nodes(&self) -> Vec<Node> {
         self.nodes.borrow().clone()
+    }
+
+    /// The shard that had a key when the network last settled.
+    pub(crate) fn owner(&self, key: &Key) -> Option<GroupId> {
+        self.slots.borrow().as_ref().map(|slots| slots.owner(key))
     }
 
     /// Configures a new node, and starts it.
@@ -225,6 +237,7 @@ impl Cluster {
             match self.settled().await {
                 Ok(layout) => {
                     self.wiped.borrow_mut().clear();
+                    self.slots.replace(Some(slot_map(&layout.shards)));
                     return Ok(layout);
                 }
                 Err(why) if started.elapsed() > DEADLINE => {

@@ -4,6 +4,7 @@ mod branches;
 pub(crate) mod coverage;
 mod locks;
 mod outcomes;
+mod payments;
 mod proofs;
 mod reads;
 mod recoveries;
@@ -21,10 +22,11 @@ use std::fmt;
 
 type Judge = fn(&Index<'_>) -> Vec<String>;
 
-const JUDGES: [(&str, Judge); 7] = [
+const JUDGES: [(&str, Judge); 8] = [
     ("outcomes", outcomes::judge),
     ("reads", reads::judge),
     ("tallies", tallies::judge),
+    ("payments", payments::judge),
     ("versions", versions::judge),
     ("locks", locks::judge),
     ("subscriptions", subscriptions::judge),

@@ -15,6 +15,7 @@ mod operator;
 mod protocol;
 mod run;
 mod rust_application;
+mod tokens;
 mod workload;
 
 use clap::Parser;

@@ -6,7 +6,7 @@ use serde_json::Value;
 use witan_rpc::{Wait, text};
 use witan_types::{Check, Key, Op};
 
-/// The prefix of all keys but those of the [`bank`](crate::bank).
+/// The prefix of all keys but those of the [`bank`](crate::bank) and the [`tokens`](crate::tokens).
 pub(crate) const PREFIX: &str = "app/";
 /// The only key with that prefix that is not a list.
 pub(crate) const LOCK: &str = "app/lock";
@@ -61,6 +61,29 @@ pub(crate) enum Request {
         round: u64,
         limit: u32,
         reverse: bool,
+    },
+    /// Calls `transfer` of both tokens with this hex input, in one transaction with estimated fuel. `number` and
+    /// `across_shards` are for the judge, as `round` is below.
+    Pay {
+        number: u64,
+        tokens: [String; 2],
+        input: String,
+        across_shards: bool,
+    },
+    /// Queries `balance` with this hex input.
+    QueryBalance {
+        round: u64,
+        token: String,
+        input: String,
+    },
+    /// Reads the hex keys of two balances strictly.
+    ReadBalances {
+        round: u64,
+        keys: [String; 2],
+    },
+    /// Scans all balances consistently.
+    ScanBalances {
+        tokens: [String; 2],
     },
     /// Replaces the trust anchor, which is genesis at first.
     Trust {
@@ -117,6 +140,12 @@ pub(crate) enum Reply {
         counters: Vec<Counter>,
         /// The number of shards in the view, or 0 if a read fell back to a transaction.
         shards: usize,
+    },
+    Balances {
+        balances: Vec<Amount>,
+    },
+    Books {
+        books: [Book; 2],
     },
     Done,
     /// The verifier rejected a proof.
@@ -215,6 +244,18 @@ pub(crate) struct Counter {
     pub(crate) key: String,
     /// `None` if the key is absent.
     pub(crate) value: Option<i64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Amount(#[serde(with = "text")] pub(crate) u128);
+
+/// All balances of a token.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Book {
+    /// Each round with the balance of its recipient.
+    pub(crate) paid: Vec<(u64, Amount)>,
+    /// The sum of the other balances.
+    pub(crate) unpaid: Amount,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use crate::history::{CLIENTS, Event, Recorder, UPGRADE};
 use crate::nemesis::Nemesis;
 use crate::operator::{Action, Operator};
 use crate::workload::Workloads;
-use crate::{Fallible, judge};
+use crate::{Fallible, judge, tokens};
 use futures::future::try_join_all;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -104,6 +104,8 @@ impl Run<'_> {
         let (workloads, began_us) = (Workloads::new(self)?, self.history.now_us());
         Box::pin(workloads.tally_during(self.cluster.upgrade())).await?;
         self.history.step(UPGRADE.into(), "chain upgrade".into(), began_us)?;
+        self.cluster.settle().await?;
+        Box::pin(tokens::deploy(self.cluster)).await?;
         let operate = async {
             // What was answered until a failure is still worth judging.
             let result = self.age(options, &workloads).await;

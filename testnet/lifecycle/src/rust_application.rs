@@ -1,5 +1,7 @@
 //! The application on the Rust client.
 
+mod payments;
+
 use crate::protocol::{
     Change, Counter, Entry, Failure, Reply, ReplyLine, Request, RequestLine, Status, Version,
 };
@@ -98,6 +100,10 @@ impl State {
             Request::ScanCounters { round, limit, reverse } => {
                 scan_counters(node, round, limit, reverse).await
             }
+            Request::Pay { tokens, input, .. } => payments::pay(&writer().await?, &tokens, &input).await,
+            Request::QueryBalance { token, input, .. } => payments::query(node, &token, &input).await,
+            Request::ReadBalances { keys, .. } => payments::read(node, &keys).await,
+            Request::ScanBalances { tokens } => payments::scan(node, &tokens).await,
             Request::Trust { checkpoint } => self.trust(checkpoint).await,
             Request::Prove { key } => {
                 let proof = node.state(key.as_bytes(), At::Sealed, true).await?.proof.ok_or("no proof")?;

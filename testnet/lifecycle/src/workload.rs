@@ -5,6 +5,7 @@
 
 mod locks;
 mod mirrors;
+mod payments;
 mod proofs;
 mod tallies;
 mod transactions;
@@ -14,6 +15,7 @@ use crate::cluster::{DEADLINE, MAX_TX_LIFETIME, Node, POLL};
 use crate::history::{Event, RUST};
 use crate::protocol::{Entry, PREFIX, Plan, Reply, Request};
 use crate::run::{Run, pick};
+use crate::tokens::{self, Tokens};
 use crate::{Fallible, judge};
 use futures::future::try_join_all;
 use rand::RngExt as _;
@@ -37,6 +39,8 @@ pub(crate) struct Workloads<'a> {
     outbox: Outbox,
     next_item: Cell<u64>,
     next_transfer: Cell<u64>,
+    tokens: Tokens,
+    next_payment: Cell<u64>,
     is_stopping: Cell<bool>,
     /// Each step holds one of these for reading, so that a writer pauses its workloads between steps.
     request_gate: RwLock<()>,
@@ -61,6 +65,8 @@ impl<'a> Workloads<'a> {
             outbox,
             next_item: 0.into(),
             next_transfer: 0.into(),
+            tokens: tokens::addresses(&run.cluster.network()?)?,
+            next_payment: 0.into(),
             is_stopping: false.into(),
             request_gate,
             proof_gate,
@@ -103,6 +109,7 @@ impl<'a> Workloads<'a> {
             try_join_all(self.workers("write").map(transactions::write)),
             try_join_all(self.workers("resubmit").map(transactions::resubmit)),
             try_join_all(self.workers("read").map(transactions::read)),
+            try_join_all(self.workers("pay").map(payments::pay)),
             try_join_all(self.workers("lock").map(locks::contend)),
             try_join_all(
                 self.workers("prove").map(|it| proofs::prove(Worker { gate: &self.proof_gate, ..it }))
@@ -127,6 +134,7 @@ impl<'a> Workloads<'a> {
     /// Records the final state of stopped or paused workloads, and waits until the mirrors have it.
     pub(crate) async fn audit(&self) -> Fallible {
         sleep(MAX_TX_LIFETIME).await;
+        payments::audit(self.rust_worker("audit balances")?).await?;
         self.run.history.record(Event::Final(self.read_all().await?))?;
         let started = Instant::now();
         while self.run.history.inspect(judge::has_lagging_mirror) && started.elapsed() < DEADLINE {

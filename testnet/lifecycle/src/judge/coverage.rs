@@ -7,7 +7,7 @@ use crate::protocol::{Defect, LOCK, PREFIX, Reply, Request, Status};
 use std::collections::BTreeMap;
 
 /// What each client must have been told, and how often.
-const REQUIRED: [(&str, usize); 20] = [
+const REQUIRED: [(&str, usize); 23] = [
     ("commits", 30),
     ("receipts after expiry", 3),
     ("unknown outcomes after pruning", 3),
@@ -28,14 +28,19 @@ const REQUIRED: [(&str, usize); 20] = [
     ("checkpoint proofs", 2),
     ("altered proofs", 1),
     ("retired proofs", 1),
+    (PAYMENTS, 5),
+    ("balance queries", 5),
+    ("balance reads", 5),
 ];
 const POLLED_READS: &str = "polled reads across shards";
 const SCANS: &str = "consistent scans across shards";
-/// The results that the tallies must include, with their minimum counts.
-const REQUIRED_TALLIES: [(&str, usize); 4] =
-    [("transfers", 100), (POLLED_READS, 100), ("reads by transaction", 3), (SCANS, 100)];
+const PAYMENTS: &str = "payments across shards";
+const BALANCE_SCANS: &str = "balance scans";
+/// The results that only the Rust application gets, with their minimum counts.
+const REQUIRED_TALLIES: [(&str, usize); 5] =
+    [("transfers", 100), (POLLED_READS, 100), ("reads by transaction", 3), (SCANS, 100), (BALANCE_SCANS, 10)];
 /// What must happen a few times more after a rollback.
-const AFTER_ROLLBACK: [&str; 8] = [
+const AFTER_ROLLBACK: [&str; 9] = [
     "commits",
     "plain reads",
     "leases",
@@ -44,6 +49,7 @@ const AFTER_ROLLBACK: [&str; 8] = [
     "transfers",
     POLLED_READS,
     SCANS,
+    "balance reads",
 ];
 
 fn classify(call: &Call) -> Option<&'static str> {
@@ -74,6 +80,17 @@ fn classify(call: &Call) -> Option<&'static str> {
         (Request::ReadCounters { .. }, Reply::Counters { shards: 2.., .. }) => POLLED_READS,
         (Request::ScanCounters { .. }, Reply::Counters { shards: 2.., .. }) => SCANS,
         (Request::ReadCounters { .. } | Request::ScanCounters { .. }, Reply::Error(_)) => "failed tallies",
+        (Request::Pay { across_shards, .. }, Reply::Outcome { status: Status::Committed, .. }) => {
+            if *across_shards {
+                PAYMENTS
+            } else {
+                "payments within a shard"
+            }
+        }
+        (Request::Pay { .. }, _) => "failed or unknown payments",
+        (Request::QueryBalance { .. }, Reply::Balances { .. }) => "balance queries",
+        (Request::ReadBalances { .. }, Reply::Balances { .. }) => "balance reads",
+        (_, Reply::Books { .. }) => BALANCE_SCANS,
         (_, Reply::Lease { .. }) => "leases",
         (_, reply) if reply.is_abandoned() => "abandoned positions",
         (

@@ -1,5 +1,6 @@
 //! Each rule accepts a true history, and rejects the same history with one false answer.
 
+mod payments;
 mod tallies;
 
 use super::*;
