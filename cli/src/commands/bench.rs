@@ -64,7 +64,8 @@ Workloads:
   strict-read   One client reads one key strictly from three Raft validators
   wide-read     One client reads 8 keys on 3 shards strictly
   read-mostly   16 clients on 1,000 skewed keys: 95% strict reads, 5% puts; 1 and 3 shards
-  rewrites      16 clients on 1 to 3 of 8 keys: 75% read and overwrite them, 25% strict reads; 1 and 3 shards";
+  rewrites      16 clients on 1 to 3 of 8 keys: 75% read and overwrite them, 25% strict reads; 1 and 3 shards
+  tokens        Transfers of one token contract to 100,000 accounts";
 
 /// How long the network may take to its first block.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -416,7 +417,7 @@ async fn on_its_own_network(
             keys: args.keys,
             seed: args.seed,
         };
-        bench::run_layout(&plan, args.layout(), &mut |what| context.output.note(what))
+        bench::run_layout(&plan, args.layout(&plan).await?, &mut |what| context.output.note(what))
             .await
             .map_err(CliError::failed)
     };

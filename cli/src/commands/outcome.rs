@@ -2,7 +2,7 @@
 
 use crate::commands::text;
 use witan_rpc::{FailedCall, Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView};
-use witan_types::contract::result_owner;
+use witan_types::contract::{CallCause, result_owner};
 
 /// One line on what became of it, and one for each read.
 pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
@@ -58,6 +58,9 @@ pub(super) fn describe_calls(result: &TransactionResult, hex: bool) -> String {
     }
     if let Some(failed) = &result.failed_call {
         text += &format!("\nfailed op {}: {}", failed.op, describe_failed_call(failed));
+        if failed.cause == CallCause::WrongWithdrawal.name() {
+            text += "\n  Declare the exact amount with --withdraw. Only a node that hosts the contract can estimate it.";
+        }
     }
     text
 }

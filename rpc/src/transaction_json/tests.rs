@@ -56,12 +56,12 @@ fn op() -> impl Strategy<Value = Op> {
             min,
             max
         }),
-        (any::<u64>(), bytes(), proptest::option::of(account()), bytes(), 0..1_000_u64)
+        (any::<u64>(), value(), proptest::option::of(account()), value(), 0..1_000_u64)
             .prop_map(|(salt, code, admin, input, fuel)| Op::Deploy { salt, code, admin, input, fuel }),
-        (account(), bytes(), proptest::option::of(account()), bytes(), 0..1_000_u64).prop_map(
+        (account(), value(), proptest::option::of(account()), value(), 0..1_000_u64).prop_map(
             |(contract, code, admin, input, fuel)| Op::Upgrade { contract, code, admin, input, fuel }
         ),
-        (account(), "[a-z]{1,8}", bytes(), 0..1_000_u64, any::<u128>(), any::<u128>()).prop_map(
+        (account(), "[a-z]{1,8}", value(), 0..1_000_u64, any::<u128>(), any::<u128>()).prop_map(
             |(contract, method, input, fuel, deposit, withdraw)| Op::Call {
                 contract,
                 method,

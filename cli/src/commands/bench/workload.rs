@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde::Serialize;
 use std::fmt::Display;
-use witan_testnet::bench::{self, BenchNode, HotKeysPlan, Mix, MixPlan};
+use witan_testnet::bench::{self, BenchNode, BenchPlan, HotKeysPlan, Mix, MixPlan};
 use witan_testnet::load::Layout;
 use witan_testnet::load::presign::LOAD_KEYS;
 use witan_testnet::local::{Network, Spec};
@@ -27,17 +27,19 @@ pub(super) enum Workload {
     WideRead,
     ReadMostly,
     Rewrites,
+    Tokens,
 }
 
 impl Args {
-    /// The keys, values and signers of the puts.
-    pub(super) fn layout(&self) -> Layout {
+    /// The keys, values and signers of the load. A token is deployed first.
+    pub(super) async fn layout(&self, plan: &BenchPlan) -> Result<Layout, CliError> {
         let keys = self.keys.unwrap_or(LOAD_KEYS);
-        match self.workload {
+        Ok(match self.workload {
+            Some(Workload::Tokens) => bench::deploy_token(plan, keys).await.map_err(CliError::failed)?,
             Some(Workload::NewSigners) => Layout::Fresh,
             Some(Workload::LargeValues) => Layout::RandomValues(keys),
             _ => Layout::Scattered(keys),
-        }
+        })
     }
 
     pub(super) fn mix(&self) -> Option<Mix> {
@@ -60,6 +62,9 @@ impl Args {
             }
             Some(_) if self.mix().is_some() && (shapes_puts || self.dead > 0) => {
                 "a workload with strict reads takes none of --rate, --keys, --batch, --value-size and --dead"
+            }
+            Some(Workload::Tokens) if self.keys.is_some() || self.value_size.is_some() || self.no_upgrade => {
+                "tokens takes none of --keys, --value-size and --no-upgrade"
             }
             Some(_) if self.rate.is_some() && self.clients.is_some() => {
                 "a workload has either a --rate or --clients"

@@ -39,8 +39,10 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let contact = Contact::find(context)?;
     // A wrong address would otherwise wait forever.
     super::show::find(&contact, args.address, At::Latest).await?;
-    let mut first_blocks = Vec::new();
+    let (mut first_blocks, mut advice) = (Vec::new(), None);
     if args.all {
+        let status = contact.ask(async |node| node.status().await).await?;
+        advice = advise_on_pruning(status.groups.iter().map(|it| (it.group, it.oldest_height)));
         let groups = 0..contact.ask(async |node| node.moves().await).await?.next_group.0;
         first_blocks.extend(groups.map(|group| Position { group: GroupId(group), height: 1, index: 0 }));
     }
@@ -54,7 +56,22 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         since: since.or_else(|| start(group)),
         encoding: None,
     };
-    follow::up_to(args.limit, args.group.map(GroupId), &request, context, |news| line(&news, args)).await
+    let group = args.group.map(GroupId);
+    match (follow::up_to(args.limit, group, &request, context, |news| line(&news, args)).await, advice) {
+        (Err(CliError::Failed(error)), Some(advice)) => Err(CliError::Failed(format!("{error}\n{advice}"))),
+        (result, _) => result,
+    }
+}
+
+/// The flags that reach the kept events, given each group's oldest height. `None` if the node has all blocks.
+fn advise_on_pruning(oldest: impl Iterator<Item = (GroupId, Height)>) -> Option<String> {
+    let oldest: Vec<_> = oldest.collect();
+    let flags =
+        |(group, height): &(GroupId, Height)| format!("\n  --group {group} --from {}", height.max(&1));
+    let flags: String = oldest.iter().map(flags).collect();
+    let advice =
+        format!("The node lacks older blocks. Instead of --all, follow each group from its oldest:{flags}");
+    oldest.iter().any(|(_, height)| *height > 1).then_some(advice)
 }
 
 fn line(news: &EventNews, args: &Args) -> Result<follow::Line, CliError> {
@@ -67,4 +84,17 @@ fn line(news: &EventNews, args: &Args) -> Result<follow::Line, CliError> {
     }
     let (sequence, height, group) = (event.sequence, event.at.height, event.at.group);
     Ok((format!("event {sequence}: {data}  (block {height} of group {group})"), document))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_pruned_node_gets_advice_and_it_covers_every_group() {
+        let advise =
+            |heights: [Height; 2]| advise_on_pruning([GroupId(0), GroupId(1)].into_iter().zip(heights));
+        assert_eq!(advise([0, 1]), None);
+        assert!(advise([0, 251]).unwrap().ends_with("\n  --group 0 --from 1\n  --group 1 --from 251"));
+    }
 }

@@ -29,6 +29,7 @@ mod run;
 mod stalls;
 mod submission;
 mod suite;
+mod token;
 mod unbatched;
 pub mod verify_cost;
 mod window;
@@ -41,6 +42,7 @@ pub use mix::{Mix, MixPlan, MixReport, run_mix};
 pub use report::{AfterKill, BenchReport, Offered};
 pub use run::{BenchNode, BenchPlan, Offer, run, run_layout};
 pub use suite::{EngineRun, Suite, WithDead, WithKilled};
+pub use token::deploy_token;
 
 use std::time::Duration;
 use witan_rpc::ClientError;

@@ -3,7 +3,7 @@
 use super::batches::{DRAIN, Driver, Usage, resident_bytes};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
 use super::verify_cost::{self, cheapest_verify_us};
-use super::{BATCH, BenchError, preload, unbatched};
+use super::{BATCH, BenchError, preload, token, unbatched};
 use crate::latency::histogram;
 use crate::load::{Layout, LoadPlan, Pace, Schedule, presign};
 use crate::open_loop::{OpenLoop, Submitter as _};
@@ -162,6 +162,10 @@ pub async fn run_layout(
     load.expires_at_ms = unix_ms() + millis(lifetime) * 9 / 10;
     notify(&format!("signing {} transactions", load.count));
     let prepared = presign(&load);
+    let tx_bytes = match (&load.layout, prepared.first()) {
+        (Layout::Transfers { .. }, Some(transfer)) => transfer.bytes.len(),
+        _ => plan.tx_bytes,
+    };
 
     notify(&format!("measuring for {:?} after {:?} of warm-up", plan.window, plan.warm_up));
     let batched = |load, pace| Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
@@ -176,9 +180,13 @@ pub async fn run_layout(
     if measured.failed > 0 {
         notify(&format!("the last of {} failed submissions: {}", measured.failed, measured.last_failure));
     }
+    if let Layout::Transfers { contract, .. } = load.layout {
+        token::require_transfers(&Client::new(&first.rpc)?, contract, measured.committed).await?;
+    }
     let after_us = cheapest_verify_us(&sample).unwrap_or(before_us);
 
-    measured.report(plan, (engine, groups.len()), cores, before_us.min(after_us))
+    let report = measured.report(plan, (engine, groups.len()), cores, before_us.min(after_us))?;
+    Ok(BenchReport { tx_bytes, ..report })
 }
 
 /// The raw measurements of a run.

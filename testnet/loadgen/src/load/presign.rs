@@ -7,7 +7,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::thread;
 use witan_types::{
-    Account, ChainId, Key, Op, Scheme, SecretKey, SignedTransaction, Transaction, TxId, Wire as _, sha256,
+    Account, ChainId, Key, Op, PublicKey, Scheme, SecretKey, SignedTransaction, Transaction, TxId, Wire as _,
+    sha256,
 };
 
 /// The default number of distinct keys that a load writes.
@@ -62,6 +63,15 @@ pub enum Layout {
     RandomValues(u64),
     /// Each transaction has its own signer and key, and a value that does not compress.
     Fresh,
+    /// Each transaction calls the example token, and has the size that this takes.
+    Transfers {
+        /// The token.
+        contract: Account,
+        /// The fuel to declare.
+        fuel: u64,
+        /// The number of recipients.
+        accounts: u64,
+    },
 }
 
 /// A signed transaction, ready to send.
@@ -82,7 +92,7 @@ impl LoadPlan {
 
     /// Derives a signing key from the seed.
     fn signer(&self, number: u64) -> SecretKey {
-        SecretKey::from_seed(sha256(&[b"witan load", &self.seed.to_le_bytes(), &number.to_le_bytes()]).0)
+        load_signer(self.seed, number)
     }
 
     fn value(&self, filler: [u8; 32], bytes: usize) -> Vec<u8> {
@@ -110,7 +120,13 @@ impl LoadPlan {
             salt: self.seed.wrapping_add(number),
             expires_at_ms: self.expires_at_ms,
             checks: Vec::new(),
-            ops: keys.into_iter().enumerate().map(put).collect(),
+            ops: match self.layout {
+                Layout::Transfers { contract, fuel, .. } => {
+                    let recipient = |key: &Key| Account(PublicKey(sha256(&[&key.0]).0));
+                    keys.iter().map(|key| token_transfer(contract, recipient(key), 1, fuel)).collect()
+                }
+                _ => keys.into_iter().enumerate().map(put).collect(),
+            },
         }
     }
 
@@ -118,7 +134,9 @@ impl LoadPlan {
         // Multiplying by an odd constant scatters consecutive numbers over the keys.
         let scattered = number.wrapping_add(self.seed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         match &self.layout {
-            Layout::Scattered(keys) | Layout::RandomValues(keys) => {
+            Layout::Scattered(keys)
+            | Layout::RandomValues(keys)
+            | Layout::Transfers { accounts: keys, .. } => {
                 vec![load_key(scattered % (*keys).clamp(1, MAX_LOAD_KEYS))]
             }
             Layout::Fresh => vec![Key(format!("n/{:08x}", scattered % (1 << 32)).into_bytes())],
@@ -128,6 +146,15 @@ impl LoadPlan {
             }
         }
     }
+}
+
+pub(crate) fn load_signer(seed: u64, number: u64) -> SecretKey {
+    SecretKey::from_seed(sha256(&[b"witan load", &seed.to_le_bytes(), &number.to_le_bytes()]).0)
+}
+
+pub(crate) fn token_transfer(contract: Account, to: Account, amount: u128, fuel: u64) -> Op {
+    let input = witan_types::codec::encode(&(to, amount));
+    Op::Call { contract, method: "transfer".into(), input, fuel, deposit: 0, withdraw: 0 }
 }
 
 /// Returns the load key with index `number`, which should be below [`MAX_LOAD_KEYS`].
