@@ -52,7 +52,8 @@ fn the_module_is_its_source_without_the_names() {
 
 #[test]
 fn contracts_follow_their_model_under_faults_attackers_and_moves() {
-    let reports = hold_every_promise(sample([9, 1, 2, 3, 4, 10].map(varied)));
+    // Seed 43 retries a call after all its slots have moved to the coordinator.
+    let reports = hold_every_promise(sample([9, 1, 2, 3, 4, 10, 43].map(varied)));
     assert_calls_across_shards(&reports);
 }
 

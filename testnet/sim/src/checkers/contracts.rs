@@ -136,7 +136,7 @@ impl ContractModel {
                 _ => is_local,
             };
             if is_predictable {
-                writes.extend(self.replay(&transaction, receipt, now_ms)?);
+                writes.extend(self.replay(&transaction, receipt, now_ms, was_prepared)?);
             }
         }
         for (key, entry) in commit.changes.iter().filter(|(key, _)| is_covered(key)) {
@@ -154,12 +154,14 @@ impl ContractModel {
         transaction: &Transaction,
         receipt: &Receipt,
         now_ms: u64,
+        was_prepared: bool,
     ) -> Result<Writes, Failure> {
         let found = Verdict::of(&receipt.outcome);
         // A cross-shard call sees the time of the block that prepared it. Its output tells which of those that was.
+        // A retry is prepared even if slot moves have left it without participants.
         let prepares = self.effects.range((receipt.id, GroupId(0))..=(receipt.id, GroupId(u32::MAX)));
         let time_of = |nth: usize| match &found {
-            Verdict::Applied(_, results) if !receipt.participants.is_empty() => {
+            Verdict::Applied(_, results) if was_prepared => {
                 let reported = results.get(nth).map(|result| amount_in(&result.output));
                 prepares.clone().map(|(_, ms)| *ms).find(|ms| Some(i128::from(*ms)) == reported).unwrap_or(0)
             }
