@@ -190,6 +190,13 @@ test("a list's root and proof are as in the vectors", () => {
   assert.equal(rootOfListProof({ index: 0n, length: (1n << 64n) - 1n, siblings: [] }, third), undefined);
 });
 
+test("a contract's descriptor and a call's result decode", () => {
+  const descriptor = { abi: 1, codeHash: new Uint8Array(32).fill(3), codeBytes: 4, admin: null };
+  assert.deepEqual(decode(wire.descriptor, vector("descriptor"), 1024), descriptor);
+  const [output, event] = ["out", "e"].map((text) => new TextEncoder().encode(text));
+  assert.deepEqual(decode(wire.callResult, vector("call-result"), 1024), { fuelUsed: 9n, output, firstEvent: 4n, events: [event] });
+});
+
 test("every file of the folder is read by these tests", () => {
   assert.deepEqual(
     readdirSync(FOLDER).filter((name) => !read.has(name)),

@@ -14,7 +14,14 @@ type Request = (&'static str, Vec<(&'static str, Value)>);
 
 /// One of every method, in the order of the table.
 fn requests() -> Vec<Request> {
-    [requests_of_chains(), requests_of_state(), requests_of_the_node()].concat()
+    [
+        requests_of_chains(),
+        requests_of_state(),
+        requests_of_contracts(),
+        requests_of_shards(),
+        requests_of_the_node(),
+    ]
+    .concat()
 }
 
 fn requests_of_chains() -> Vec<Request> {
@@ -72,7 +79,7 @@ fn requests_of_chains() -> Vec<Request> {
 }
 
 fn requests_of_state() -> Vec<Request> {
-    let (account, group) = (put("k", b"v", 1).transaction.signer.to_string(), ("group", json!(1)));
+    let account = put("k", b"v", 1).transaction.signer.to_string();
     vec![
         (
             "state_get",
@@ -125,6 +132,38 @@ fn requests_of_state() -> Vec<Request> {
             "state_account",
             vec![("account", json!(account)), ("strict", json!(false)), ("at", json!("latest"))],
         ),
+    ]
+}
+
+fn requests_of_contracts() -> Vec<Request> {
+    let transaction = put("k", b"v", 1).transaction;
+    let account = json!(transaction.signer.to_string());
+    vec![
+        ("contract_get", vec![("contract", account.clone()), ("at", json!(5))]),
+        (
+            "contract_query",
+            vec![
+                ("contract", account.clone()),
+                ("method", json!("count")),
+                ("input", json!("x")),
+                ("signer", account),
+                ("at", json!(5)),
+                ("encoding", json!("utf8")),
+            ],
+        ),
+        (
+            "contract_estimate",
+            vec![
+                ("unsigned", unsigned_to_json(&transaction, Encoding::Utf8).into()),
+                ("encoding", json!("utf8")),
+            ],
+        ),
+    ]
+}
+
+fn requests_of_shards() -> Vec<Request> {
+    let group = ("group", json!(1));
+    vec![
         ("shard_list", vec![]),
         ("shard_forKey", vec![("key", json!("name")), ("encoding", json!("utf8"))]),
         ("shard_listMoves", vec![]),

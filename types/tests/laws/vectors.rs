@@ -18,6 +18,7 @@ use std::fmt::Debug;
 use std::fs;
 use std::path::{Path, PathBuf};
 use witan_types::codec::encode;
+use witan_types::contract::{CallResult, Descriptor};
 use witan_types::{Batch, Domain, GroupId, Hash, Scheme, SealShare, SignedTransaction, Wire};
 
 /// Reads bytes back and fails if they are not the value they were made of.
@@ -63,7 +64,18 @@ fn id(name: &'static str, about: &'static str, hash: Hash) -> Vector {
 fn vectors() -> Vec<Vector> {
     let mut vectors = ledger_vectors();
     vectors.extend(signed_vectors());
+    vectors.extend(contract_vectors());
     vectors
+}
+
+fn contract_vectors() -> Vec<Vector> {
+    let descriptor = Descriptor { abi: 1, code_hash: Hash([3; 32]), code_bytes: 4, admin: None };
+    let result =
+        CallResult { fuel_used: 9, output: b"out".into(), first_event: 4, events: vec![b"e".into()] };
+    vec![
+        wire("descriptor", "The descriptor of a contract without an admin.", descriptor),
+        wire("call-result", "The result of a call that emitted one event.", result),
+    ]
 }
 
 fn ledger_vectors() -> Vec<Vector> {

@@ -5,8 +5,9 @@ use jsonrpsee::core::async_trait;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use witan_rpc::server::{
-    Backend, BlockSlice, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom,
-    HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
+    Backend, BlockSlice, ContractQuery, CutNext, CutSlice, EvidenceFrom, EvidenceSlice, FaultWanted,
+    HistoryFrom, HistorySlice, ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice,
+    TransactionSlice, Trial,
 };
 use witan_rpc::*;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
@@ -271,8 +272,30 @@ impl Backend for FakeNode {
     }
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {
-        let items = keys.iter().map(|key| self.item(&key.0)).collect();
+        let descriptor = contract::Descriptor { abi: 1, code_hash: sha256(&[]), code_bytes: 8, admin: None };
+        let descriptor = Some(ValueView::Bytes(descriptor.encode().into()));
+        // Every address has a contract.
+        let item = |key: &Key| match key.0.starts_with(b"@/contract/") {
+            true => ScanItem { value: descriptor.clone(), ..self.item(&key.0) },
+            false => self.item(&key.0),
+        };
+        let items = keys.iter().map(item).collect();
         Ok(ManyValues { items, at: vec![self.point(at)?], heights: Vec::new(), out_of_touch: false })
+    }
+
+    async fn query_contract(&self, query: ContractQuery, at: At) -> Result<QueryView, RpcError> {
+        Ok(QueryView {
+            output: Some([query.method.into_bytes(), query.input].concat().into()),
+            fuel_used: Some(1),
+            failed_call: None,
+            encoding: None,
+            at: self.point(at)?,
+            out_of_touch: false,
+        })
+    }
+
+    async fn estimate_contracts(&self, _: Transaction) -> Result<EstimateView, RpcError> {
+        Ok(EstimateView { items: Vec::new() })
     }
 
     async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
