@@ -55,6 +55,10 @@ fn a_removed_validator_that_lost_only_shard_blocks_withholds_them_until_it_is_ad
         let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
         let home = testnet.network.node("n3").unwrap().home.clone();
         let (url, node) = (testnet.client("n3").url().to_string(), testnet.status("n3").await.node_id);
+        // An idle block of the root group must not follow the snapshot.
+        for operator in [0, 1] {
+            json(testnet, &format!("tx approve --set idleIntervalMs=31536000000 --from {operator}")).await;
+        }
         govern(testnet, "chain upgrade").await;
         // Its own snapshot, so that it has no root block that the recovery drops.
         run(&["snapshot", "create", "--home", text(&home), "--out", text(&file), "--json"]).await.json();
