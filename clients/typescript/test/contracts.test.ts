@@ -40,7 +40,7 @@ test("one estimate of all ops fills only the fields that are unset", async (t) =
   assert.equal(sent("contract_estimate").length, 1);
   assert.deepEqual(sent("contract_estimate")[0].unsigned.ops.slice(0, 3), [
     { op: "put", key: "0x6b", value: "0x76", ttlMs: 5 },
-    { op: "deploy", salt: "9223372036854775808", code: "0x0061", input: "0x", fuel: 0 },
+    { op: "deploy", salt: "9223372036854775808", code: "0x0061", admin: null, input: "0x", fuel: 0 },
     { ...call, input: "0x", fuel: 0, deposit: "0", withdraw: "0" },
   ]);
 });
