@@ -34,7 +34,7 @@ fn failure(index: usize, Trap { cause, code }: Trap) -> CallFailure {
     CallFailure { op: u8::try_from(index).unwrap_or(u8::MAX), cause, code }
 }
 
-/// What the ops on the contracts that `is_here` accepts take from a block.
+/// The block fuel needed by the ops whose contracts `is_here` accepts.
 ///
 /// # Errors
 /// If they have too much code.

@@ -10,7 +10,7 @@ pub(crate) const LARGE_FUEL: u64 = 8_000_000;
 pub(super) const PREPARE_FUEL: u64 = 6_000_000;
 pub(super) const RETRY_FUEL: u64 = 2_000_000;
 
-/// What the contract ops of a transaction's part take from a block.
+/// The block fuel needed by the contract ops of a transaction's part.
 #[derive(Debug, Default)]
 pub(super) struct Demand {
     /// Their declared fuel, and that for loading their code.

@@ -12,7 +12,7 @@ pub trait StateView {
     fn entry(&self, key: &Key) -> Option<Entry>;
 }
 
-/// What a block needs of the ledger besides single entries.
+/// A block's access to the ledger, besides single entries.
 pub(crate) trait LedgerView: StateView {
     /// Calls `visit` for every key from `from` on with the size of its entry, in ascending order, until it breaks.
     fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>);

@@ -5,7 +5,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::contract::CallResult;
 use witan_types::{Key, Wire};
 
-/// What one deploy, upgrade or call did, besides its payments.
+/// The writes and result of one deploy, upgrade or call, without its payments.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Effect {
     /// The op's index in its transaction.

@@ -244,7 +244,7 @@ pub struct Read {
 pub enum TransactionOutcome {
     /// All of it happened.
     Applied {
-        /// What its gets and contract ops returned, in order.
+        /// The results of its gets and contract ops, in order.
         #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")]
         reads: Vec<Read>,
     },
@@ -320,7 +320,7 @@ impl TransactionOutcome {
         if let TransactionOutcome::CallFailed { failure, .. } = self { Some(*failure) } else { None }
     }
 
-    /// What its gets and contract ops returned, in order.
+    /// The results of its gets and contract ops, in order.
     pub(crate) fn reads(&self) -> &[Read] {
         match self {
             TransactionOutcome::Applied { reads } => reads,

@@ -1,4 +1,4 @@
-//! Who may deploy and call: the protocol version, grants, and RPC tokens.
+//! Permission to deploy and call: the protocol version, grants, and RPC tokens.
 
 use super::{
     SUPPLY, TOKEN, account, deploy_token, deployment, refusal_of, send, send_through, transfer, upgrade,
@@ -67,7 +67,7 @@ fn is_allowed<T>(result: Result<T, ClientError>) -> bool {
     }
 }
 
-/// What a client may do with a token contract of account 0.
+/// A client's permissions on a token contract of account 0.
 async fn abilities(testnet: &Testnet, client: &Client, token: Account) -> Vec<&'static str> {
     let (owner, call) = (account(testnet, 0), transfer(token, account(testnet, 1), 1));
     let unsigned = testnet.unsigned(0, vec![call.clone()]);
