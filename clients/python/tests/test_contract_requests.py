@@ -1,6 +1,6 @@
 """Estimates, failures and events, with responses that a real node does not produce on demand."""
 
-from fakes import DEADLINE_S, WithFakes, signed_in, status
+from fakes import DEADLINE_S, HANG_UP, WithFakes, signed_in, status
 from vectors import secret
 from witan import Call, Deploy, FailedCall, MalformedError, Put, QueryFailedError, TransactionFailedError
 
@@ -10,6 +10,14 @@ REJECTED = {"op": 0, "cause": "REJECTED", "code": 7, "message": "\x1b[2J"}
 
 def estimate(*items):
     return {"items": list(items)}
+
+
+def measured(op, withdraw="5"):
+    return {"op": op, "fuel": 900_000, "fuelUsed": 600_000, "withdraw": withdraw}
+
+
+def unmeasured(op):
+    return {"op": op, "fuel": 4_100_000}
 
 
 def event(sequence, **fields):
@@ -30,10 +38,37 @@ class ContractRequestsTest(WithFakes):
             Call(CONTRACT, "c"),
         ]
         signed = (await self.client(node).sign(iter(ops))).transaction.ops
-        self.assertEqual([op.fuel for op in signed[1:]], [400_000, 100_000, 4_500_000, 0])
+        self.assertEqual([op.fuel for op in signed[1:]], [166_666, 166_666, 4_500_000, 166_666])
         self.assertEqual([op.withdraw for op in signed[2:]], [0, 9, 0])
         (request,) = node.requests["contract_estimate"]
         self.assertEqual(request["unsigned"]["ops"][1]["salt"], str(signed[1].salt))
+
+    async def test_measured_fuel_is_allocated_before_any_margin(self):
+        client = self.client(await self.node(contract_estimate=[estimate(unmeasured(0), measured(1), measured(2))]))
+        for fuel, expected in [(1_000_000, [3_168_181, 831_818]), (4_400_000, [0, 600_000]), (4_900_000, [0, 100_000])]:
+            signed = await client.sign([Call(CONTRACT, "a"), Call(CONTRACT, "b"), Call(CONTRACT, "c", fuel=fuel)])
+            self.assertEqual([op.fuel for op in signed.transaction.ops], [*expected, fuel])
+
+    async def test_other_nodes_complete_an_estimate_and_their_failures_are_ignored(self):
+        replies = [
+            estimate(measured(0), unmeasured(1)),
+            HANG_UP,
+            estimate(unmeasured(0), measured(1) | {"fuelUsed": -1}),
+            estimate(measured(0, "6"), measured(1, "7")),
+            estimate(),
+        ]
+        nodes = [await self.node(contract_estimate=[reply]) for reply in replies]
+        signed = await self.client(*nodes).sign([Call(CONTRACT, "m")] * 2)
+        self.assertEqual([(op.fuel, op.withdraw) for op in signed.transaction.ops], [(900_000, 5), (900_000, 7)])
+        self.assertEqual([len(node.requests["contract_estimate"]) for node in nodes], [1, 1, 1, 1, 0])
+
+    async def test_no_further_node_is_asked_once_an_estimate_is_measured_or_predicts_a_failure(self):
+        failing = [unmeasured(0) | {"failedCall": REJECTED}, unmeasured(1)]
+        spare = await self.node(contract_estimate=[estimate()])
+        for answers in ([[measured(0), measured(1)]], [failing], [[unmeasured(0), unmeasured(1)], failing]):
+            asked = [await self.node(contract_estimate=[estimate(*items)]) for items in answers]
+            await self.client(*asked, spare).sign([Call(CONTRACT, "m")] * 2)
+        self.assertEqual(spare.requests["contract_estimate"], [])
 
     async def test_complete_or_invalid_operations_are_not_estimated(self):
         node = await self.node(contract_estimate=[estimate()])

@@ -1,7 +1,7 @@
 // Fills in the fuel and the withdrawals that contract ops leave unset, from a node's dry run.
 
 import { isBytes, shown, toHex } from "./bytes.js";
-import { type Answer, CLIENT_OPTIONS, type ClientOptions, type Params } from "./client.js";
+import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, type WitanClient } from "./client.js";
 import { declaredFuel, isContractOp } from "./contract-ops.js";
 import { TransportError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
@@ -11,7 +11,6 @@ import { type OpInput, type TransactionInput, transaction } from "./transaction.
 import { MAX_FUEL, type Op, type Transaction } from "./wire.js";
 
 type Estimate = Answer<"contract_estimate">["items"][number];
-type Ask = (params: Params<"contract_estimate">) => Promise<Answer<"contract_estimate">>;
 
 /**
  * Like `transaction`, but a node estimates the `fuel` and `withdraw` that contract ops leave unset. A predicted failure is
@@ -19,22 +18,37 @@ type Ask = (params: Params<"contract_estimate">) => Promise<Answer<"contract_est
  */
 export async function estimatedTransaction(nodes: Nodes, input: TransactionInput, options: ClientOptions = {}): Promise<Transaction> {
   rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
-  const clients = clientsOf(nodes, options);
-  const ops = await estimateOps(input, (params) => fromAnyNode(clients, (client) => client.call("contract_estimate", params)));
+  const ops = await estimateOps(input, clientsOf(nodes, options));
   return transaction({ ...input, ops });
 }
 
 const lacksFuel = (op: OpInput) => isContractOp(op) && op.fuel === undefined;
 const lacksWithdrawal = (op: OpInput) => op.op === "call" && op.withdraw === undefined;
+const isMeasured = ({ fuelUsed }: Estimate) => typeof fuelUsed === "number";
+const isFuel = (fuel: number) => Number.isSafeInteger(fuel) && fuel >= 0;
 
-/** Returns the completed ops. Calls `ask` only if something is unset, and only for a well-formed transaction. */
-export async function estimateOps(input: TransactionInput, ask: Ask): Promise<OpInput[]> {
+/** Returns the completed ops. Makes requests only if something is unset, and only for a well-formed transaction. */
+export async function estimateOps(input: TransactionInput, clients: WitanClient[], options: CallOptions = {}, deadlineMs?: number): Promise<OpInput[]> {
   const { ops } = input;
   if (!ops.some((op) => lacksFuel(op) || lacksWithdrawal(op))) return ops;
   const draft = transaction({ ...input, ops: ops.map((op) => (lacksFuel(op) ? { ...op, fuel: 0 } : op)) });
   // Plain ops are sent too, because a contract may inspect its neighbours.
   const unsigned = { chain: toHex(draft.chain), signer: draft.signer, salt: "0", expiresAtMs: Number(draft.expiresAtMs), ops: draft.ops.map(opJson) };
-  const { items } = await ask({ unsigned });
+  const ask = async (client: WitanClient) => {
+    options.signal?.throwIfAborted();
+    return { client, view: await client.call("contract_estimate", { unsigned }, options) };
+  };
+  const first = await fromAnyNode(clients, ask, deadlineMs);
+  let items = ops.flatMap((op, index) => (isContractOp(op) ? [estimateOf(first.view.items, index)] : []));
+  // A node measures only the contracts that it hosts.
+  for (const client of clients.filter((other) => other !== first.client)) {
+    if (isComplete(items)) break;
+    try {
+      items = merge(items, (await ask(client)).view.items);
+    } catch {
+      options.signal?.throwIfAborted();
+    }
+  }
   const unfuelled = ops.flatMap((op, index) => (lacksFuel(op) ? [estimateOf(items, index)] : []));
   const fuel = allocate(unfuelled, MAX_FUEL - Number(declaredFuel(draft.ops)));
   return ops.map((op, index) => ({
@@ -46,23 +60,34 @@ export async function estimateOps(input: TransactionInput, ask: Ask): Promise<Op
 
 function estimateOf(items: Estimate[], index: number): Estimate {
   const item = Array.isArray(items) ? items.find((one) => one?.op === index) : undefined;
-  if (item === undefined || !Number.isSafeInteger(item.fuel) || item.fuel < 0 || !/^[0-9]+$/.test(item.withdraw ?? "0")) {
+  if (item === undefined || !isFuel(item.fuel) || !isFuel(item.fuelUsed ?? 0) || !/^[0-9]+$/.test(item.withdraw ?? "0")) {
     throw new TransportError(`contract_estimate returned no valid estimate for op ${index}: ${shown(items)}`);
   }
   return item;
 }
 
-/** The fuel by op index, at most `left` in all. Measured ops come first, because the estimates of the others are only shares. */
+/** Whether every op is measured, up to the first predicted failure. */
+function isComplete(items: Estimate[]): boolean {
+  const unmeasured = items.find((item) => !isMeasured(item));
+  return unmeasured === undefined || Boolean(unmeasured.failedCall);
+}
+
+function merge(items: Estimate[], others: Estimate[]): Estimate[] {
+  return items.map((item) => {
+    const other = estimateOf(others, item.op);
+    return !isMeasured(item) && (isMeasured(other) || other.failedCall) ? other : item;
+  });
+}
+
+/** The fuel by op index, at most `left` in all. Measured fuel comes first, and the margins shrink in proportion to fit. */
 function allocate(estimates: Estimate[], left: number): Map<number, number> {
-  const isMeasured = ({ fuelUsed }: Estimate) => typeof fuelUsed === "number";
-  const ordered = [...estimates.filter(isMeasured), ...estimates.filter((estimate) => !isMeasured(estimate))];
-  const allocated = new Map<number, number>();
-  for (const [position, estimate] of ordered.entries()) {
-    const fuel = Math.min(estimate.fuel, isMeasured(estimate) ? left : Math.floor(left / (ordered.length - position)));
-    allocated.set(estimate.op, fuel);
-    left -= fuel;
-  }
-  return allocated;
+  const shares = estimates.map(({ op, fuel, fuelUsed }) => {
+    const used = Math.min(fuelUsed ?? 0, left);
+    left -= used;
+    return { op, used, margin: Math.max(Math.min(fuel, MAX_FUEL) - used, 0) };
+  });
+  const wanted = shares.reduce((sum, { margin }) => sum + margin, 0);
+  return new Map(shares.map(({ op, used, margin }) => [op, used + (wanted > left ? Math.floor((margin * left) / wanted) : margin)]));
 }
 
 /** The JSON form of any op but an approval, which never shares a transaction. */

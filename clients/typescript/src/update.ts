@@ -97,7 +97,7 @@ export async function update(
         continue;
       }
       const input = { chain, signer: signer.address, checks, ops };
-      input.ops = await estimateOps(input, (params) => fromAnyNode(clients, (client) => client.call("contract_estimate", params), deadlineMs));
+      input.ops = await estimateOps(input, clients, {}, deadlineMs);
       signed = sign(transaction({ ...input, expiresAtMs: Date.now() + lifetime }), signer);
     } catch (error) {
       if (strict) throw error;

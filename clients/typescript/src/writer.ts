@@ -74,7 +74,7 @@ export class Writer {
   async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "sealed" | "applied" = "committed", { expiresAtMs, firstTimeoutMs = Infinity }: Timing = {}): Promise<Answer<"tx_submit">> {
     const { chain, signer } = this.#identity;
     const input = { chain, signer: signer.address, checks, ops };
-    input.ops = await estimateOps(input, (params) => this.ask((client, options) => client.call("contract_estimate", params, options)));
+    input.ops = await estimateOps(input, this.#clients, this.#call);
     const { defaultMs } = await this.lifetimes();
     expiresAtMs ??= Date.now() + defaultMs;
     const signed = sign(transaction({ ...input, expiresAtMs }), signer);

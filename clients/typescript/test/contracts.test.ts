@@ -56,11 +56,41 @@ test("complete and malformed ops cause no request", async (t) => {
   assert.deepEqual(requests, []);
 });
 
-test("filled fuel stays within the limit, and measured ops get theirs first", async (t) => {
-  const share = { fuel: 1_600_000 };
-  const { estimate } = await node(t, [{ op: 0, ...share }, { op: 1, ...share }, { op: 2, ...share }, { op: 3, fuel: 200_000, fuelUsed: 1 }]);
-  assert.deepEqual(declared(await estimate({ ...call, fuel: 4_000_000 }, call, call, call)).map(([fuel]) => fuel), [4_000_000, 400_000, 400_000, 200_000]);
-  assert.deepEqual(declared(await estimate({ ...call, fuel: 4_900_000 }, call, call, call)).map(([fuel]) => fuel), [4_900_000, 0, 0, 100_000]);
+const measured = (op: number, withdraw = "5") => ({ op, fuel: 900_000, fuelUsed: 600_000, withdraw });
+const unmeasured = (op: number) => ({ op, fuel: 4_100_000 });
+
+test("filled fuel stays within the limit, and the margins shrink first", async (t) => {
+  const { estimate } = await node(t, [unmeasured(0), unmeasured(1), measured(2), measured(3)]);
+  const beside = async (fuel: number) => declared(await estimate({ ...call, fuel }, call, call, call)).slice(1).map(([filled]) => filled);
+  assert.deepEqual(await beside(3_800_000), [0, 600_000, 600_000]);
+  assert.deepEqual(await beside(3_330_000), [410_000, 630_000, 630_000]);
+  assert.deepEqual(await beside(4_000_000), [0, 600_000, 400_000]);
+});
+
+test("other nodes complete an estimate, and their failures are ignored", async (t) => {
+  const first = await node(t, [measured(0), unmeasured(1)], { ...success, result: { calls: [...success.result.calls, ...success.result.calls] } });
+  const broken = await fakeNode(t, () => "hang up");
+  const malformed = await node(t, [unmeasured(0), { ...measured(1), fuelUsed: -1 }]);
+  const host = await node(t, [measured(0, "6"), measured(1, "7")]);
+  const spare = await node(t, []);
+  const nodes = [...first.nodes, broken.url, ...malformed.nodes, ...host.nodes, ...spare.nodes];
+  const expected = [[900_000, 5], [900_000, 7]];
+  const { ops } = await estimatedTransaction(nodes, { ...account, signer: signer.address, ops: [call, call] });
+  await commit(nodes, account, [call, call]);
+  await update(nodes, { ...account, keys: ["k"] }, () => [call, call]);
+  assert.deepEqual(declared([...ops, ...first.submitted()]), [...expected, ...expected, ...expected]);
+  assert.equal(first.sent("contract_estimate").length, 3);
+  assert.deepEqual([broken, malformed, host, spare].map(({ requests }) => requests.length), [3, 3, 3, 0]);
+});
+
+test("no further node is asked once an estimate is measured or predicts a failure", async (t) => {
+  const failing = [{ ...unmeasured(0), failedCall }, unmeasured(1)];
+  const spare = await node(t, []);
+  for (const answers of [[[measured(0), measured(1)]], [failing], [[unmeasured(0), unmeasured(1)], failing]]) {
+    const asked = await Promise.all(answers.map((items) => node(t, items)));
+    await estimatedTransaction([...asked, spare].flatMap(({ nodes }) => nodes), { ...account, signer: signer.address, ops: [call, call] });
+  }
+  assert.deepEqual(spare.requests, []);
 });
 
 test("an invalid estimate is an error, and nothing is submitted", async (t) => {

@@ -202,9 +202,7 @@ class AsyncClient:
         if any(map(is_incomplete, ops)):
             # Signing the draft validates it. Its signature is never sent.
             draft = signer.sign(checks, estimate.with_zeros(ops), time.time() * 1000 + lifetime_ms).transaction
-            ops = await self._read(
-                "contract_estimate", estimate.request_for(draft), partial(estimate.with_estimates, ops)
-            )
+            ops = await estimate.with_estimates(self._cluster, ops, draft)
         return signer.sign(checks, ops, time.time() * 1000 + lifetime_ms)
 
     async def _signer(self) -> Signer:

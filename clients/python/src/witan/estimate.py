@@ -1,10 +1,12 @@
 """Fills in the fuel and the withdrawals that contract operations leave unset, from a node's `contract_estimate`."""
 
-from collections.abc import Sequence
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Any, assert_never
 
-from .errors import MalformedError
+from .errors import MalformedError, WitanError
+from .failover import Cluster
 from .limits import MAX_CONTRACT_OPS, MAX_FUEL
 from .ops import (
     Add,
@@ -25,6 +27,15 @@ from .ops import (
 )
 from .parsing import from_decimal, items, optional, required, to_hex
 from .transaction import Transaction
+from .transport import Node
+
+
+@dataclass(frozen=True)
+class _Estimate:
+    fuel: int
+    fuel_used: int | None
+    withdraw: int
+    failed: bool
 
 
 def with_zeros(ops: Sequence[Op]) -> tuple[Op, ...]:
@@ -32,23 +43,70 @@ def with_zeros(ops: Sequence[Op]) -> tuple[Op, ...]:
     return tuple(_filled(op, 0, 0) if isinstance(op, ContractOp) else op for op in ops)
 
 
-def with_estimates(ops: Sequence[Op], view: object) -> tuple[Op, ...]:
+async def with_estimates(cluster: Cluster, ops: Sequence[Op], draft: Transaction) -> tuple[Op, ...]:
     """Ignores a predicted failure: the node's state may be stale, so the receipt decides."""
     contract_ops = {index: op for index, op in enumerate(ops) if isinstance(op, ContractOp)}
-    estimates = items(view, "items", MAX_CONTRACT_OPS)
-    if [required(estimate, "op", int) for estimate in estimates] != list(contract_ops):
-        raise MalformedError("the estimate is for other operations")
-    filled, spare = list(ops), MAX_FUEL - sum(op.fuel or 0 for op in contract_ops.values())
-    for (index, op), estimate in zip(contract_ops.items(), estimates, strict=True):
-        fuel, withdraw = required(estimate, "fuel", int), from_decimal(optional(estimate, "withdraw", str) or "0")
-        if fuel < 0 or not 0 <= withdraw < 2**128:
-            raise MalformedError("the estimate is out of range")
-        fuel = min(fuel, spare) if op.fuel is None else 0
-        filled[index], spare = _filled(op, fuel, withdraw), spare - fuel
+    estimates = await _gather(cluster, _request_for(draft), list(contract_ops))
+    unset = {index: estimates[index] for index, op in contract_ops.items() if op.fuel is None}
+    fuel = _allocate(unset, MAX_FUEL - sum(op.fuel or 0 for op in contract_ops.values()))
+    filled = list(ops)
+    for index, op in contract_ops.items():
+        filled[index] = _filled(op, fuel.get(index, 0), estimates[index].withdraw)
     return tuple(filled)
 
 
-def request_for(draft: Transaction) -> dict[str, Any]:
+async def _gather(cluster: Cluster, params: Mapping[str, Any], indexes: list[int]) -> dict[int, _Estimate]:
+    """A node measures only the contracts that it hosts, so the other nodes complete its estimate."""
+
+    async def ask(node: Node) -> tuple[Node, dict[int, _Estimate]]:
+        found = items(await node.call("contract_estimate", params), "items", MAX_CONTRACT_OPS)
+        if [required(item, "op", int) for item in found] != indexes:
+            raise MalformedError("the estimate is for other operations")
+        return node, dict(zip(indexes, map(_parse, found), strict=True))
+
+    first, estimates = await cluster.run(ask)
+    for node in cluster.nodes:
+        if node is first or _is_complete(estimates):
+            continue
+        with suppress(WitanError):
+            _, others = await ask(node)
+            _merge(estimates, others)
+    return estimates
+
+
+def _parse(item: object) -> _Estimate:
+    fuel, fuel_used = required(item, "fuel", int), optional(item, "fuelUsed", int)
+    withdraw = from_decimal(optional(item, "withdraw", str) or "0")
+    if fuel < 0 or (fuel_used or 0) < 0 or not 0 <= withdraw < 2**128:
+        raise MalformedError("the estimate is out of range")
+    return _Estimate(fuel, fuel_used, withdraw, failed=optional(item, "failedCall", dict) is not None)
+
+
+def _is_complete(estimates: Mapping[int, _Estimate]) -> bool:
+    """Whether every operation is measured, up to the first predicted failure."""
+    return next((estimate.failed for estimate in estimates.values() if estimate.fuel_used is None), True)
+
+
+def _merge(estimates: dict[int, _Estimate], others: Mapping[int, _Estimate]) -> None:
+    for index, other in others.items():
+        if estimates[index].fuel_used is None and (other.fuel_used is not None or other.failed):
+            estimates[index] = other
+
+
+def _allocate(estimates: Mapping[int, _Estimate], left: int) -> dict[int, int]:
+    """Divides at most `left` fuel. Measured fuel comes first, and the margins shrink in proportion to fit."""
+    fuel: dict[int, int] = {}
+    for index, estimate in estimates.items():
+        fuel[index] = min(estimate.fuel_used or 0, left)
+        left -= fuel[index]
+    margins = {index: max(min(estimate.fuel, MAX_FUEL) - fuel[index], 0) for index, estimate in estimates.items()}
+    wanted = sum(margins.values())
+    for index, margin in margins.items():
+        fuel[index] += margin * left // wanted if wanted > left else margin
+    return fuel
+
+
+def _request_for(draft: Transaction) -> dict[str, Any]:
     """Omits the checks, which an estimate ignores. Plain operations stay, because a contract can inspect them."""
     header = {"chain": to_hex(draft.chain), "signer": draft.signer, "salt": "0", "expiresAtMs": draft.expires_at_ms}
     return {"unsigned": {**header, "checks": [], "ops": [_to_json(op) for op in draft.ops]}}
