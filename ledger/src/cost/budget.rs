@@ -129,7 +129,8 @@ impl<'a, S: Store> Budget<'a, S> {
 
     /// Charges a transaction if it fits. Its stored estimate is revised by the newest state and by what executes before it.
     pub(crate) fn charge(&mut self, known: &IdentifiedTransaction, stored: &mut Cost) -> Fit {
-        let lookups = loaded_keys(&known.transaction).count();
+        let descriptors = known.transaction.ops.iter().filter_map(Op::fuel).count();
+        let lookups = loaded_keys(&known.transaction).count() + descriptors;
         let is_over = self.used.bytes + stored.bytes > self.max_bytes
             || self.used.receipts + stored.receipt > MAX_RECEIPT_BYTES;
         if is_over || (lookups > 0 && self.wasted_lookups >= MAX_WASTED_LOOKUPS) {

@@ -2,6 +2,7 @@
 
 use crate::execute::contracts::descriptor_in;
 use crate::ledger::Ledger;
+use crate::model::value::Entry;
 use crate::store::Store;
 use std::collections::BTreeSet;
 use witan_types::contract::{Descriptor, descriptor_key};
@@ -10,15 +11,23 @@ use witan_wasm::load_fuel;
 
 /// The number of descriptors at which the cache starts afresh.
 const MAX_DESCRIPTORS: usize = 16_384;
+/// Estimates run on the event loop, so they read at most this many descriptors between two blocks. Beyond that, a contract
+/// that is not cached counts as absent.
+const MAX_READS: usize = 4_096;
 
 #[derive(Debug, Default)]
-pub(super) struct Modules(Lookup<Key, Option<Descriptor>>);
+pub(super) struct Modules {
+    descriptors: Lookup<Key, Option<Descriptor>>,
+    /// Store reads since the last block.
+    reads: usize,
+}
 
 impl Modules {
-    /// Forgets a key that a block has changed.
-    pub(super) fn forget(&mut self, key: &Key) {
-        if key.0.starts_with(b"@/") {
-            self.0.remove(key);
+    /// Forgets the descriptors that a block has changed.
+    pub(super) fn observe(&mut self, changes: &[(Key, Option<Entry>)]) {
+        self.reads = 0;
+        for (key, _) in changes.iter().filter(|(key, _)| key.0.starts_with(b"@/")) {
+            self.descriptors.remove(key);
         }
     }
 
@@ -50,14 +59,18 @@ impl Modules {
     }
 
     fn descriptor<S: Store>(&mut self, ledger: &Ledger<S>, key: Key) -> Option<Descriptor> {
-        if let Some(known) = self.0.get(&key) {
+        if let Some(known) = self.descriptors.get(&key) {
             return *known;
         }
-        if self.0.len() >= MAX_DESCRIPTORS {
-            self.0 = Lookup::default();
+        if self.reads >= MAX_READS {
+            return None;
+        }
+        self.reads += 1;
+        if self.descriptors.len() >= MAX_DESCRIPTORS {
+            self.descriptors = Lookup::default();
         }
         let descriptor = descriptor_in(ledger.entry(&key).as_ref());
-        self.0.insert(key, descriptor);
+        self.descriptors.insert(key, descriptor);
         descriptor
     }
 }

@@ -95,8 +95,8 @@ impl EntrySizes {
     /// Keeps the cache current: call it with the changes of every executed block.
     pub fn observe(&mut self, changes: &[(Key, Option<Entry>)]) {
         self.bytes_read = 0;
+        self.modules.observe(changes);
         for (key, entry) in changes.iter().filter(|(key, _)| !key.is_reserved()) {
-            self.modules.forget(key);
             let size = Size::of(entry.as_ref());
             if let Some(cached) = self.recent.get_mut(key).or_else(|| self.older.get_mut(key)) {
                 *cached = size;

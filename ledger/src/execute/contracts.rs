@@ -52,21 +52,20 @@ pub(super) fn demand(
         if let Some(code) = op.code() {
             // New code always pays, because an invalid module is never cached.
             code_bytes += code.len();
-            demand.fuel = demand.fuel.saturating_add(load_fuel(code.len()));
+            demand.load += load_fuel(code.len());
         } else if let Some(Descriptor { code_hash, code_bytes: bytes, .. }) =
             descriptor_in(overlay.entry(&key))
             && !demand.modules.contains(&code_hash)
         {
             code_bytes += bytes as usize;
-            let load = if fuel.has_paid_for(&code_hash) { 0 } else { load_fuel(bytes as usize) };
-            demand.fuel = demand.fuel.saturating_add(load);
+            demand.load += if fuel.has_paid_for(&code_hash) { 0 } else { load_fuel(bytes as usize) };
             demand.modules.push(code_hash);
         }
         if code_bytes > MAX_PART_CODE_BYTES {
             return Err(failure(index, CallCause::TooMuchCode.into()));
         }
     }
-    Ok(demand)
+    Ok(Demand { fuel: demand.fuel.saturating_add(demand.load), ..demand })
 }
 
 /// A contract's storage on the overlay.

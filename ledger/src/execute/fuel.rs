@@ -15,6 +15,8 @@ pub(super) const RETRY_FUEL: u64 = 2_000_000;
 pub(super) struct Demand {
     /// Their declared fuel, and that for loading their code.
     pub(super) fuel: u64,
+    /// The part of it that pays for loading.
+    pub(super) load: u64,
     /// The hashes of the deployed modules for which it pays.
     pub(super) modules: Vec<Hash>,
 }
@@ -26,8 +28,6 @@ pub(super) struct Fuel {
     shared_limit: Option<u64>,
     used: u64,
     used_by: BTreeMap<Account, u64>,
-    /// Whether a part has exceeded half of a shared phase.
-    has_oversized: bool,
     /// The modules for which the block has paid.
     modules: BTreeSet<Hash>,
 }
@@ -35,7 +35,7 @@ pub(super) struct Fuel {
 impl Fuel {
     /// Starts a phase whose transactions no leader has queued fairly, so one signer gets only half of it.
     pub(super) fn start_shared(&mut self, limit: u64) {
-        (self.shared_limit, self.used, self.has_oversized) = (Some(limit), 0, false);
+        (self.shared_limit, self.used) = (Some(limit), 0);
         self.used_by.clear();
     }
 
@@ -47,7 +47,7 @@ impl Fuel {
         self.modules.contains(module)
     }
 
-    /// One part in each phase may exceed its share, or it would starve.
+    /// A part above its signer's half counts as that half. It therefore fits whatever one other signer sends.
     pub(super) fn has_room(&self, signer: &Account, fuel: u64) -> bool {
         let used_by_signer = self.used_by.get(signer).copied().unwrap_or(0);
         match self.shared_limit {
@@ -55,9 +55,7 @@ impl Fuel {
             None => self.used + fuel.min(LARGE_FUEL) <= TRANSACTION_FUEL,
             Some(limit) => {
                 let counted = fuel.min(limit / 2);
-                used_by_signer + counted <= limit / 2
-                    && self.used + counted <= limit
-                    && (counted == fuel || !self.has_oversized)
+                used_by_signer + counted <= limit / 2 && self.used + counted <= limit
             }
         }
     }
@@ -68,7 +66,6 @@ impl Fuel {
             None => self.used += demand.fuel,
             Some(limit) => {
                 self.used += demand.fuel.min(limit / 2);
-                self.has_oversized |= demand.fuel > limit / 2;
                 *self.used_by.entry(signer).or_default() += demand.fuel;
             }
         }

@@ -1,11 +1,13 @@
 //! Contracts on a state that they cannot change: queries, and estimates of fuel and withdrawals. Both ignore locks.
 
-use super::{Contracts, Data, failure};
+use super::{Contracts, Data, demand, failure};
+use crate::execute::fuel::Fuel;
 use crate::execute::{Overlay, StateView};
 use crate::model::faults::Planted;
 use crate::model::value::Version;
-use witan_types::contract::{CallCause, CallFailure, CallResult, MAX_FUEL, data_key};
-use witan_types::{Account, Op, Transaction};
+use std::collections::BTreeMap;
+use witan_types::contract::{CallCause, CallFailure, CallResult, MAX_FUEL, data_key, descriptor_key};
+use witan_types::{Account, GroupId, Key, Op, Transaction};
 use witan_wasm::{CodeCache, Completion, Entry, Invocation, Trap};
 
 /// The fuel that an estimate adds to each op, besides a quarter of what it used, because the state may change.
@@ -68,24 +70,26 @@ pub struct Estimate {
 }
 
 /// Runs a transaction's contract ops whatever fuel and withdrawals they declare, and returns an estimate for each. It
-/// skips the contracts that `view` lacks by `is_known`, and stops at the first failure. Ops without a measurement share the
-/// fuel that the others leave.
+/// skips the contracts that `view` lacks, for which `shard_of` returns `None`, and stops at the first failure. Ops without a
+/// measurement share the fuel that the others leave.
 pub fn estimate(
     view: &dyn StateView,
-    is_known: impl Fn(&Account) -> bool,
+    shard_of: impl Fn(&Account) -> Option<GroupId>,
     cache: &CodeCache,
     transaction: &Transaction,
     time_ms: u64,
 ) -> Vec<Estimate> {
     let Transaction { signer, ops, .. } = transaction;
     let (overlay, planted) = (&mut Overlay::new(view), Planted::default());
+    let excess = excess_code(overlay, &shard_of, transaction);
     let mut contracts = Contracts { overlay, cache, signer: *signer, ops, now_ms: time_ms, planted };
     let (mut estimates, mut left, mut has_failed) = (Vec::new(), MAX_FUEL, false);
     for (index, op) in ops.iter().enumerate() {
         let Some(contract) = op.contract(signer) else { continue };
         let mut estimate = Estimate { op: index, fuel: 0, measured: None, failure: None };
-        if !has_failed && is_known(&contract) {
-            match contracts.run(index, op, left) {
+        if !has_failed && shard_of(&contract).is_some() {
+            let excess = excess.filter(|it| usize::from(it.op) == index);
+            match excess.map_or_else(|| contracts.run(index, op, left), Err) {
                 Ok((effect, paid)) => {
                     contracts.overlay.write_bytes(&effect.writes, Version::default());
                     (estimate.fuel, estimate.measured) =
@@ -99,6 +103,23 @@ pub fn estimate(
     }
     share_rest(&mut estimates, left);
     estimates
+}
+
+/// The failure of the first op that exceeds the code which a transaction may load in its shard.
+fn excess_code(
+    overlay: &mut Overlay<'_>,
+    shard_of: impl Fn(&Account) -> Option<GroupId>,
+    transaction: &Transaction,
+) -> Option<CallFailure> {
+    let mut parts = BTreeMap::<GroupId, Vec<Key>>::new();
+    for contract in transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer)) {
+        if let Some(shard) = shard_of(&contract) {
+            parts.entry(shard).or_default().push(descriptor_key(&contract));
+        }
+    }
+    let excess =
+        |keys: &Vec<Key>| demand(overlay, &Fuel::default(), transaction, |key| keys.contains(key)).err();
+    parts.values().filter_map(excess).min_by_key(|failure| failure.op)
 }
 
 /// Gives each measured op its margin, within an even share of the fuel that is left, and the others all the rest.

@@ -34,6 +34,7 @@ impl Runner<'_, '_> {
     pub(super) fn charge_fuel(&mut self, transaction: &Transaction, part: Part<'_>) -> Result<(), Stop> {
         if transaction.has_contract_ops() {
             let demand = self.demand(transaction, part).map_err(Stop::CallFailed)?;
+            self.charge_load(transaction, demand.load);
             self.block.fuel.charge(transaction.signer, demand);
         }
         Ok(())

@@ -45,6 +45,13 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
+    /// Charges for loading a part's modules, which takes block fuel even if its ops declare none.
+    pub(super) fn charge_load(&mut self, transaction: &Transaction, fuel: u64) {
+        if self.access.budget_for(transaction).is_some() {
+            self.spend(OpenBudget::fuel_charge(fuel));
+        }
+    }
+
     /// Charges for the values that a part copies: reads into votes and receipts, and renewals and contracts' writes into
     /// history.
     pub(super) fn charge_copies(

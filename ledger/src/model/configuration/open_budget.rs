@@ -14,7 +14,7 @@ pub(super) const MAX_BYTES_PER_MINUTE: u64 = 1 << 40;
 const OP_BYTES: usize = 256;
 /// History copies a list of up to 64 KiB once in 32 appends.
 const APPEND_BYTES: usize = 2_048;
-/// The declared fuel that is charged as one byte.
+/// The fuel that is charged as one byte.
 const FUEL_PER_BYTE: u64 = 64;
 const MINUTE_MS: u128 = 60_000;
 
@@ -40,13 +40,15 @@ impl OpenBudget {
     pub fn base_charge(transaction: &Transaction) -> usize {
         let of_op = |op: &Op| match op {
             Op::Append { .. } => APPEND_BYTES,
-            _ => {
-                OP_BYTES + usize::try_from(op.fuel().unwrap_or(0).min(MAX_FUEL) / FUEL_PER_BYTE).unwrap_or(0)
-            }
+            _ => OP_BYTES + OpenBudget::fuel_charge(op.fuel().unwrap_or(0).min(MAX_FUEL)),
         };
         encoded_length(transaction)
             + size_of::<Signature>()
             + transaction.ops.iter().map(of_op).sum::<usize>()
+    }
+
+    pub(crate) fn fuel_charge(fuel: u64) -> usize {
+        usize::try_from(fuel / FUEL_PER_BYTE).unwrap_or(usize::MAX)
     }
 
     /// The charge for a key that a contract writes, which equals that for a put.

@@ -14,7 +14,7 @@ use witan_types::contract::{
     CallCause, CallFailure, CallResult, MAX_CODE_BYTES, MAX_FUEL, address, code_keys, data_key,
     descriptor_key,
 };
-use witan_types::{Account, Action, Key, Op, SignedTransaction, Wire as _};
+use witan_types::{Account, Action, GroupId, Key, Op, SignedTransaction, Wire as _};
 
 const FUEL: u64 = 100_000;
 
@@ -225,7 +225,8 @@ fn grants_restrict_deployers_and_callers_separately() {
 #[test]
 fn the_open_budget_is_charged_for_fuel_and_for_what_a_contract_writes() {
     let (mut network, [a, ..]) = start(None);
-    network.enact(Action::SetOpenBudget { bytes_per_minute: 1_100 + FUEL / 64 });
+    let fuel = FUEL + witan_wasm::load_fuel(guest().len());
+    network.enact(Action::SetOpenBudget { bytes_per_minute: 1_100 + fuel / 64 });
     network.until_settled();
     let mut empties = |method| {
         network.now_ms += 600_000;
@@ -261,7 +262,13 @@ fn an_estimate_measures_known_contracts_up_to_a_failure_and_shares_the_rest() {
     let (mut network, [a, b, _]) = start(None);
     let ops = vec![put("k", "v"), pay(a, 9, 5, 0), call(b, "read"), call(a, "reject"), call(a, "read")];
     let transaction = network.signed(ops).transaction;
-    let items = estimate(network.ledger(1), |it| *it == a, &CodeCache::default(), &transaction, 0);
+    let items = estimate(
+        network.ledger(1),
+        |it| (*it == a).then_some(GroupId(1)),
+        &CodeCache::default(),
+        &transaction,
+        0,
+    );
     let used = results(&network.outcome_of(vec![pay(a, 9, 5, 5)]))[0].fuel_used;
     let shown: Vec<_> = items.iter().map(|it| (it.op, it.measured, it.failure.map(|it| it.code))).collect();
     assert_eq!(shown, [(1, Some((used, 5)), None), (2, None, None), (3, None, Some(7)), (4, None, None)]);

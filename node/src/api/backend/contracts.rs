@@ -12,7 +12,7 @@ use witan_rpc::server::{ContractQuery, NewsSlice};
 use witan_rpc::view::{ContractEvent, EstimateItem, EstimateView, Position, QueryView, ReadPoint};
 use witan_storage::{Ended, LedgerStore, ListedTransaction};
 use witan_types::contract::descriptor_key;
-use witan_types::{Account, Height, Key, Transaction};
+use witan_types::{Account, Key, Transaction};
 
 /// A slice of a block's events ends at this number. Each has at most 16 KiB, and the block's receipts 1 MiB.
 const SLICE_EVENTS: usize = 1_000;
@@ -24,12 +24,12 @@ pub(crate) struct Contracts {
     pub(super) cache: CodeCache,
 }
 
-/// The store and the height from which each slot is read.
-struct Slots<'a>(BTreeMap<u16, (&'a LedgerStore, Height)>);
+/// The store and the block from which each slot is read.
+struct Slots<'a>(BTreeMap<u16, (&'a LedgerStore, ReadPoint)>);
 
 impl StateView for Slots<'_> {
     fn entry(&self, key: &Key) -> Option<Entry> {
-        self.0.get(&slot_of(key)).and_then(|(store, height)| store.entry_at(key, *height))
+        self.0.get(&slot_of(key)).and_then(|(store, point)| store.entry_at(key, point.height))
     }
 }
 
@@ -53,7 +53,7 @@ impl Contracts {
         // An idle shard's latest block may be old, and a deadline must pass all the same.
         let time_ms =
             if at == At::Latest { block_ms.max(self.ledgers.shared.clock.wall_ms()) } else { block_ms };
-        let view = Slots([(slot, (store, point.height))].into());
+        let view = Slots([(slot, (store, point))].into());
         let result = query(&view, &self.cache, &Query { contract, method, input, signer, time_ms });
         self.ledgers.require_retained(point.group, point.height)?;
         let (failed_call, result) = (result.as_ref().err().map(|it| (*it).into()), result.ok());
@@ -67,12 +67,13 @@ impl Contracts {
             let slot = slot_of_contract(&contract);
             if !self.ledgers.remote.has(self.ledgers.server_of(slot)) {
                 let (store, point) = self.locate(slot, At::Latest)?;
-                view.0.insert(slot, (store, point.height));
+                view.0.insert(slot, (store, point));
             }
         }
-        let is_hosted = |contract: &Account| view.0.contains_key(&slot_of_contract(contract));
+        let shard_of =
+            |contract: &Account| view.0.get(&slot_of_contract(contract)).map(|(_, point)| point.group);
         let estimates =
-            estimate(&view, is_hosted, &self.cache, transaction, self.ledgers.shared.clock.wall_ms());
+            estimate(&view, shard_of, &self.cache, transaction, self.ledgers.shared.clock.wall_ms());
         let item = |Estimate { op, fuel, measured, failure }| {
             let ((fuel_used, withdraw), op) = (measured.unzip(), u8::try_from(op).unwrap_or(u8::MAX));
             EstimateItem { op, fuel, fuel_used, withdraw, failed_call: failure.map(Into::into) }

@@ -11,7 +11,11 @@ fn heavy(contract: Account) -> Op {
 }
 
 fn by_another(tx: SignedTransaction) -> SignedTransaction {
-    let key = SecretKey::from_seed([2; 32]).under(Scheme::StandIn);
+    by(2, tx)
+}
+
+fn by(signer: u8, tx: SignedTransaction) -> SignedTransaction {
+    let key = SecretKey::from_seed([signer; 32]).under(Scheme::StandIn);
     Transaction { signer: Account(key.public()), ..tx.transaction }.sign(&key)
 }
 
@@ -95,11 +99,54 @@ fn a_transaction_above_a_blocks_fuel_goes_last_beside_small_calls() {
 }
 
 #[test]
-fn only_one_prepare_of_a_block_exceeds_its_share() {
-    let (mut network, [_, a, _]) = start(None);
-    let (b, key) = (network.deploy(2, guest()), network.key(1, "k"));
-    let [first, second] = [a, b].map(|it| network.signed(vec![get(&key), heavy(it)]));
-    network.block(1, vec![first, by_another(second)]);
+fn a_block_has_room_for_one_large_prepare_of_each_of_two_signers() {
+    let (mut network, _) = start(None);
+    let (contracts, key) = ([(); 4].map(|()| network.deploy(2, guest())), network.key(1, "k"));
+    let signed = |(signer, contract)| by(signer, network.signed(vec![get(&key), heavy(contract)]));
+    let list = [2, 2, 3, 4].into_iter().zip(contracts).map(signed).collect();
+    network.block(1, list);
     network.receive(2);
-    assert_eq!([a, b].map(|it| network.ledger(2).is_locked(&descriptor_key(&it))), [true, false]);
+    let is_prepared = |contract| network.ledger(2).is_locked(&descriptor_key(&contract));
+    assert_eq!(contracts.map(is_prepared), [true, false, true, false]);
+}
+
+#[test]
+fn the_open_budget_is_charged_for_loading_a_module_even_if_the_call_fails() {
+    let (mut network, _) = start(None);
+    let contract = network.deploy(1, padded(MAX_CODE_BYTES, 0));
+    network.enact(Action::SetOpenBudget { bytes_per_minute: 50_000 });
+    network.until_settled();
+    let op = Op::Call { contract, method: "read".into(), input: vec![], fuel: 1, deposit: 0, withdraw: 0 };
+    let tx = by_another(network.signed(vec![op]));
+    assert_eq!(cause(&network.block(1, vec![tx]).commit.receipts[0].outcome), Some(CallCause::OutOfFuel));
+    assert!(network.ledger(1).open_budget().unwrap().is_empty(network.now_ms));
+}
+
+#[test]
+fn cost_estimates_read_a_bounded_number_of_descriptors_between_blocks() {
+    let (mut network, [a, ..]) = start(None);
+    let mut sizes = EntrySizes::default();
+    let mut fuel_of = |sizes: &mut EntrySizes, contract| {
+        let known = network.signed(vec![call(contract, "read")]).into();
+        sizes.estimate(network.ledger(1), &known).map(|cost| cost.fuel)
+    };
+    let absent = (0..).filter_map(|salt| fuel_of(&mut sizes, address(&a, salt)));
+    assert!(absent.take(5_000).all(|fuel| fuel == FUEL));
+    assert_eq!(fuel_of(&mut sizes, a), Some(FUEL), "its descriptor is not read");
+    sizes.observe(&[]);
+    assert!(fuel_of(&mut sizes, a) > Some(FUEL));
+}
+
+#[test]
+fn an_estimate_applies_the_limit_on_code_to_each_shard() {
+    let (mut network, _) = start(None);
+    let [a, b, c] = [0, 1, 2].map(|filler| network.deploy(1, padded(100_000, filler)));
+    let transaction = network.signed([a, b, c].map(|it| call(it, "read")).into()).transaction;
+    let causes = |shard_of_c| {
+        let shard_of = |it: &Account| Some(GroupId(if *it == c { shard_of_c } else { 1 }));
+        let items = estimate(network.ledger(1), shard_of, &CodeCache::default(), &transaction, 0);
+        items.iter().map(|it| it.failure.map(|it| it.cause)).collect::<Vec<_>>()
+    };
+    assert_eq!(causes(1), [None, None, Some(CallCause::TooMuchCode)]);
+    assert_eq!(causes(2), [None; 3]);
 }
