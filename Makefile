@@ -148,10 +148,12 @@ FAILOVER_SEEDS ?= 1..3000
 sim-failover:
 	WITAN_FAILOVER_SEEDS=$(FAILOVER_SEEDS) $(CAMPAIGN) sim_failover::campaign -- --nocapture
 
-## Compares METERING_SEEDS generated modules with and without metering.
+## Compares METERING_SEEDS generated modules with and without metering, and under Node.js.
 METERING_SEEDS ?= 20000
-test-metering:
-	WITAN_METERING_SEEDS=$(METERING_SEEDS) $(CARGO) test --locked -p witan-wasm --lib -- --nocapture
+test-metering: install
+	@sh scripts/install-clients.sh
+	. scripts/clients-node.sh && WITAN_METERING_NODE=node WITAN_METERING_SEEDS=$(METERING_SEEDS) \
+		$(CARGO) test --locked --workspace --lib --quiet generated_modules -- --nocapture
 
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.

@@ -7,6 +7,9 @@ pub enum ModuleError {
     /// It does not start like a binary module.
     #[error("it is not a binary WebAssembly module: pass the .wasm file that the compiler wrote")]
     NotWasm,
+    /// It ends within a section.
+    #[error("it ends too early: copy or build the file again")]
+    Truncated,
     /// It is malformed, or uses a proposal that the parser has disabled.
     #[error(
         "{0}: build for WebAssembly 1.0 or the compiler's default features, without SIMD, threads, exceptions or \
@@ -65,6 +68,11 @@ pub enum ModuleError {
         "it is too slow to compile for its size: build it with optimizations, or use fewer and larger functions"
     )]
     TooComplex,
+    /// It triggers a bug in the interpreter.
+    #[error(
+        "the interpreter failed to compile it: try another optimization level, and report the module as a bug"
+    )]
+    Untranslatable,
     /// The stored module is not the one that its descriptor names.
     #[error("it does not have the expected hash: read it again")]
     WrongHash,
@@ -72,6 +80,9 @@ pub enum ModuleError {
 
 impl From<wasmparser::BinaryReaderError> for ModuleError {
     fn from(error: wasmparser::BinaryReaderError) -> ModuleError {
+        if error.message() == "unexpected end-of-file" {
+            return ModuleError::Truncated;
+        }
         // The message may quote a name from the module.
         let message: String = error.message().chars().take(200).flat_map(char::escape_debug).collect();
         ModuleError::Invalid(format!("{message} at byte {}", error.offset()))

@@ -5,6 +5,7 @@ use crate::host::{Completion, Entry, Host, INIT, Import, Invocation, MEMORY_EXPO
 use crate::module::limits::MAX_CALL_DEPTH;
 use crate::module::{DEPTH_EXPORT, FUEL_EXPORT, Metered, START_EXPORT, meter};
 use std::collections::BTreeSet;
+use std::panic::{UnwindSafe, catch_unwind};
 use wasmi::{CompilationMode, Config, Engine, Error, Extern, Instance, Module, Store, TrapCode, Val};
 use witan_types::contract::{CallCause, is_method_name};
 
@@ -32,6 +33,16 @@ pub(crate) fn engine() -> Engine {
     Engine::new(&config)
 }
 
+/// Runs wasmi's translator. A panic in it follows from the module alone, so it would stop every node, and again at each replay.
+fn translated(translate: impl FnOnce() -> Result<Module, Error> + UnwindSafe) -> Result<Module, ModuleError> {
+    catch_unwind(translate).map_err(|_| ModuleError::Untranslatable)?.map_err(|error| {
+        // Wasmi does not export the type of this error.
+        let why = error.to_string();
+        assert!(!why.contains("out of system memory"), "the interpreter failed to compile a contract: {why}");
+        ModuleError::Invalid(why)
+    })
+}
+
 impl Program {
     /// Validates and compiles a module.
     ///
@@ -43,15 +54,7 @@ impl Program {
     pub fn compile(code: &[u8]) -> Result<Program, ModuleError> {
         let Metered { bytes, imports, entries, instance_fuel } = meter(code)?;
         // An engine never frees code, so each program has its own.
-        let module = Module::new(&engine(), bytes).map_err(|error| {
-            // Wasmi does not export the type of this error.
-            let why = error.to_string();
-            assert!(
-                !why.contains("out of system memory"),
-                "the interpreter failed to compile a contract: {why}"
-            );
-            ModuleError::Invalid(why)
-        })?;
+        let module = translated(|| Module::new(&engine(), bytes))?;
         Ok(Program { module, imports, entries, instance_fuel })
     }
 
@@ -130,5 +133,21 @@ fn cause_of(trap: TrapCode) -> Option<CallCause> {
             Some(CallCause::Arithmetic)
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_of_the_translator_refuses_the_module() {
+        assert_eq!(translated(|| panic!("a bug")).unwrap_err(), ModuleError::Untranslatable);
+    }
+
+    #[test]
+    #[should_panic(expected = "failed to compile")]
+    fn a_shortage_of_memory_does_not_become_a_result() {
+        drop(translated(|| Err(Error::new("out of system memory"))));
     }
 }

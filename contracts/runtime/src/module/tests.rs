@@ -1,16 +1,24 @@
 //! Metering changes no result: generated modules behave the same before and after the rewrite.
 //!
-//! `make test-metering` runs more seeds.
+//! `make test-metering` runs more seeds, and repeats the metered calls under Node.js.
+
+mod node;
 
 use super::limits::MAX_CALL_DEPTH;
 use super::*;
 use crate::program::engine;
 use arbitrary::Unstructured;
+use node::Node;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use wasmi::{Extern, Instance, Module, Store, TrapCode, Val};
 
 const FUEL: i64 = 200_000;
+
+/// Whether a seed's module makes its own NaNs canonical. Only then must engines other than wasmi agree.
+fn is_portable(seed: u64) -> bool {
+    seed % 5 < 3
+}
 
 fn generate(seed: u64) -> Vec<u8> {
     let mut entropy = vec![0; 8_192];
@@ -19,6 +27,7 @@ fn generate(seed: u64) -> Vec<u8> {
     let bulk = seed.is_multiple_of(3);
     let config = wasm_smith::Config {
         disallow_traps: seed.is_multiple_of(2),
+        canonicalize_nans: is_portable(seed),
         bulk_memory_enabled: bulk,
         max_data_segments: if bulk { 0 } else { 2 },
         max_element_segments: if bulk { 0 } else { 2 },
@@ -102,7 +111,7 @@ impl Guest {
         self.1.get_global(&self.0, name).unwrap()
     }
 
-    fn call(&mut self, name: &str) -> Result<Vec<u64>, Option<TrapCode>> {
+    fn call(&mut self, name: &str) -> Result<Vec<Val>, Option<TrapCode>> {
         let function = self.1.get_func(&self.0, name).unwrap();
         let argument = |kind: &wasmi::ValType| match kind {
             wasmi::ValType::I32 => Val::I32(3),
@@ -113,7 +122,7 @@ impl Guest {
         let arguments: Vec<Val> = signature.params().iter().map(argument).collect();
         let mut results: Vec<Val> = signature.results().iter().map(argument).collect();
         function.call(&mut self.0, &arguments, &mut results).map_err(|error| error.as_trap_code())?;
-        Ok(results.iter().map(bits).collect())
+        Ok(results)
     }
 
     /// The globals and the memory.
@@ -125,21 +134,26 @@ impl Guest {
 }
 
 /// Calls each function in both modules, and returns the number of calls that returned.
-fn compare(seed: u64, code: &[u8], rewritten: &[u8]) -> u64 {
+fn compare(seed: u64, code: &[u8], rewritten: &[u8], mut node: Option<&mut Node>) -> u64 {
     let (mut plain, mut metered, mut returned) = (Guest::new(code), Guest::new(rewritten), 0);
+    let all_bits = |values: Vec<Val>| values.iter().map(bits).collect::<Vec<_>>();
+    node.iter_mut().for_each(|node| node.instantiate(seed, rewritten));
     for (name, _) in plain.exports().into_iter().filter(|(_, it)| it.into_func().is_some()) {
         let (fuel, depth) = (metered.counter(FUEL_EXPORT), metered.counter(DEPTH_EXPORT));
         fuel.set(&mut metered.0, Val::I64(FUEL)).unwrap();
         depth.set(&mut metered.0, Val::I32(0)).unwrap();
         let result = metered.call(&name);
+        node.iter_mut().for_each(|node| node.repeat(&metered, &name, result.as_deref().ok()));
+        let result = result.map(all_bits);
         let (left, open) = (fuel.get(&metered.0).i64().unwrap(), depth.get(&metered.0).i32().unwrap());
         if left < 0 || open > MAX_CALL_DEPTH {
             assert!(result.is_err(), "seed {seed}");
             (plain, metered) = (Guest::new(code), Guest::new(rewritten));
+            node.iter_mut().for_each(|node| node.instantiate(seed, rewritten));
             continue;
         }
         assert!(left < FUEL && (result.is_err() || open == 0), "seed {seed}: {left} fuel, depth {open}");
-        assert_eq!(result, plain.call(&name), "seed {seed}");
+        assert_eq!(result, plain.call(&name).map(all_bits), "seed {seed}");
         assert!(metered.state() == plain.state(), "seed {seed}: the states differ");
         returned += u64::from(result.is_ok());
     }
@@ -149,17 +163,19 @@ fn compare(seed: u64, code: &[u8], rewritten: &[u8]) -> u64 {
 #[test]
 fn generated_modules_give_the_same_results_with_and_without_metering() {
     let seeds: u64 = std::env::var("WITAN_METERING_SEEDS").map_or(200, |text| text.parse().unwrap());
-    let (mut accepted, mut returned) = (0, 0);
+    let (mut accepted, mut returned, mut node) = (0, 0, Node::start());
     for seed in 0..seeds {
         let code = generate(seed);
         match meter(&code) {
             Ok(metered) => {
-                (accepted, returned) = (accepted + 1, returned + compare(seed, &code, &metered.bytes))
+                accepted += 1;
+                returned += compare(seed, &code, &metered.bytes, node.as_mut().filter(|_| is_portable(seed)));
             }
             Err(ModuleError::Limit { .. } | ModuleError::Segment(_) | ModuleError::TooComplex) => {}
             Err(error) => panic!("seed {seed}: {error}"),
         }
     }
+    node.into_iter().for_each(Node::finish);
     println!("{accepted} of {seeds} modules were valid contracts, and {returned} calls returned");
     assert!(accepted * 4 > seeds && returned > accepted);
 }

@@ -50,6 +50,10 @@ fn a_refusal_names_its_reason_or_remedy() {
         assert!(message.contains(expected), "{message}");
     }
     assert_eq!(Program::compile(b"(module)").unwrap_err(), ModuleError::NotWasm);
+    let token = include_bytes!("../../../examples/wasm/token.wasm");
+    for length in [20, 5_000, token.len() - 1] {
+        assert_eq!(Program::compile(&token[..length]).unwrap_err(), ModuleError::Truncated, "{length}");
+    }
 }
 
 #[test]
