@@ -10,6 +10,18 @@ use borsh::{BorshDeserialize, BorshSerialize};
 /// becomes the output. [`Raw`](crate::Raw) passes other encodings through. A method refuses deposits unless it is marked
 /// `payable`. `_init` runs on deploy and `_migrate` on upgrade; both are optional.
 ///
+/// A name has at most 64 ASCII letters, digits and underscores, and only the two hooks start with an underscore. Names from
+/// C's math and memory functions do not compile, because the linker would call the method in their place:
+///
+/// ```compile_fail,E0080
+/// fn round() -> witan_contract::Result {
+///     Ok(())
+/// }
+///
+/// witan_contract::export!(round);
+/// # fn main() {}
+/// ```
+///
 /// Outside WebAssembly, it defines the constant `CONTRACT` for [`testing::Host`](crate::testing::Host).
 ///
 /// ```
@@ -37,6 +49,20 @@ macro_rules! export {
     (@is_payable payable) => { true };
     ($($method:ident $(: $payable:ident)?),+ $(,)?) => {
         $(
+            const _: () = {
+                assert!(
+                    $crate::names::is_callable(stringify!($method)),
+                    concat!(
+                        "rename `", stringify!($method), "`: a method's name has at most 64 ASCII letters, digits and ",
+                        "underscores, and only `_init` and `_migrate` start with an underscore",
+                    ),
+                );
+                assert!(
+                    !$crate::names::is_linked(stringify!($method)),
+                    concat!("rename `", stringify!($method), "`: it would replace the compiler's function of that name"),
+                );
+            };
+
             #[cfg(target_arch = "wasm32")]
             const _: () = {
                 #[unsafe(export_name = stringify!($method))]

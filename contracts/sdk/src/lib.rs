@@ -53,6 +53,8 @@ pub mod env;
 mod error;
 #[doc(hidden)]
 pub mod export;
+#[doc(hidden)]
+pub mod names;
 mod op;
 #[cfg(all(target_arch = "wasm32", not(feature = "std")))]
 #[expect(unsafe_code, reason = "an allocator hands out raw memory")]

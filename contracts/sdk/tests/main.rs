@@ -1,4 +1,5 @@
 //! The SDK's tests, in one binary.
 
 mod host;
+mod names;
 mod template;

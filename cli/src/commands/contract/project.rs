@@ -25,6 +25,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "sdk/error.rs" => "witan-contract/src/error.rs",
     "sdk/export.rs" => "witan-contract/src/export.rs",
     "sdk/lib.rs" => "witan-contract/src/lib.rs",
+    "sdk/names.rs" => "witan-contract/src/names.rs",
     "sdk/op.rs" => "witan-contract/src/op.rs",
     "sdk/runtime.rs" => "witan-contract/src/runtime.rs",
     "sdk/storage.rs" => "witan-contract/src/storage.rs",
