@@ -1,6 +1,8 @@
 """Estimates, failures and events, with responses that a real node does not produce on demand."""
 
-from fakes import DEADLINE_S, HANG_UP, WithFakes, signed_in, status
+import asyncio
+
+from fakes import DEADLINE_S, HANG_UP, SILENCE, WithFakes, signed_in, status
 from vectors import secret
 from witan import Call, Deploy, FailedCall, MalformedError, Put, QueryFailedError, TransactionFailedError
 
@@ -61,6 +63,12 @@ class ContractRequestsTest(WithFakes):
         signed = await self.client(*nodes).sign([Call(CONTRACT, "m")] * 2)
         self.assertEqual([(op.fuel, op.withdraw) for op in signed.transaction.ops], [(900_000, 5), (900_000, 7)])
         self.assertEqual([len(node.requests["contract_estimate"]) for node in nodes], [1, 1, 1, 1, 0])
+
+    async def test_a_silent_further_node_does_not_get_the_clients_whole_timeout(self):
+        replies = [estimate(unmeasured(0)), SILENCE, estimate(measured(0))]
+        client = self.client(*[await self.node(contract_estimate=[reply]) for reply in replies], timeout=3600)
+        signed = await asyncio.wait_for(client.sign([Call(CONTRACT, "m")]), DEADLINE_S)
+        self.assertEqual(signed.transaction.ops[0].fuel, 900_000)
 
     async def test_no_further_node_is_asked_once_an_estimate_is_measured_or_predicts_a_failure(self):
         failing = [unmeasured(0) | {"failedCall": REJECTED}, unmeasured(1)]

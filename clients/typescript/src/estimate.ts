@@ -12,6 +12,9 @@ import { MAX_FUEL, type Op, type Transaction } from "./wire.js";
 
 type Estimate = Answer<"contract_estimate">["items"][number];
 
+/** The wait for each further node's estimate. It counts against the transaction's lifetime. */
+const FURTHER_NODE_TIMEOUT_MS = 2_000;
+
 /**
  * Like `transaction`, but a node estimates the `fuel` and `withdraw` that contract ops leave unset. A predicted failure is
  * not an error, because the node's state may be stale.
@@ -34,17 +37,17 @@ export async function estimateOps(input: TransactionInput, clients: WitanClient[
   const draft = transaction({ ...input, ops: ops.map((op) => (lacksFuel(op) ? { ...op, fuel: 0 } : op)) });
   // Plain ops are sent too, because a contract may inspect its neighbours.
   const unsigned = { chain: toHex(draft.chain), signer: draft.signer, salt: "0", expiresAtMs: Number(draft.expiresAtMs), ops: draft.ops.map(opJson) };
-  const ask = async (client: WitanClient) => {
+  const ask = async (client: WitanClient, limits: CallOptions = options) => {
     options.signal?.throwIfAborted();
-    return { client, view: await client.call("contract_estimate", { unsigned }, options) };
+    return { client, view: await client.call("contract_estimate", { unsigned }, limits) };
   };
-  const first = await fromAnyNode(clients, ask, deadlineMs);
+  const first = await fromAnyNode(clients, (client) => ask(client), deadlineMs);
   let items = ops.flatMap((op, index) => (isContractOp(op) ? [estimateOf(first.view.items, index)] : []));
   // A node measures only the contracts that it hosts.
   for (const client of clients.filter((other) => other !== first.client)) {
     if (isComplete(items)) break;
     try {
-      items = merge(items, (await ask(client)).view.items);
+      items = merge(items, (await ask(client, { ...options, timeoutMs: FURTHER_NODE_TIMEOUT_MS })).view.items);
     } catch {
       options.signal?.throwIfAborted();
     }

@@ -83,6 +83,13 @@ test("other nodes complete an estimate, and their failures are ignored", async (
   assert.deepEqual([broken, malformed, host, spare].map(({ requests }) => requests.length), [3, 3, 3, 0]);
 });
 
+test("a silent further node does not get the client's whole timeout", { timeout: 60_000 }, async (t) => {
+  const [first, silent, host] = [await node(t, [unmeasured(0)]), await fakeNode(t, () => "nothing"), await node(t, [measured(0)])];
+  const input = { ...account, signer: signer.address, ops: [call] };
+  const { ops } = await estimatedTransaction([...first.nodes, silent.url, ...host.nodes], input, { timeoutMs: 3_600_000 });
+  assert.deepEqual(declared(ops), [[900_000, 5]]);
+});
+
 test("no further node is asked once an estimate is measured or predicts a failure", async (t) => {
   const failing = [{ ...unmeasured(0), failedCall }, unmeasured(1)];
   const spare = await node(t, []);

@@ -29,6 +29,9 @@ from .parsing import from_decimal, items, optional, required, to_hex
 from .transaction import Transaction
 from .transport import Node
 
+# The wait for each further node's estimate. It counts against the transaction's lifetime.
+_FURTHER_NODE_TIMEOUT_S = 2.0
+
 
 @dataclass(frozen=True)
 class _Estimate:
@@ -58,19 +61,21 @@ async def with_estimates(cluster: Cluster, ops: Sequence[Op], draft: Transaction
 async def _gather(cluster: Cluster, params: Mapping[str, Any], indexes: list[int]) -> dict[int, _Estimate]:
     """A node measures only the contracts that it hosts, so the other nodes complete its estimate."""
 
-    async def ask(node: Node) -> tuple[Node, dict[int, _Estimate]]:
-        found = items(await node.call("contract_estimate", params), "items", MAX_CONTRACT_OPS)
+    def parse(view: object) -> dict[int, _Estimate]:
+        found = items(view, "items", MAX_CONTRACT_OPS)
         if [required(item, "op", int) for item in found] != indexes:
             raise MalformedError("the estimate is for other operations")
-        return node, dict(zip(indexes, map(_parse, found), strict=True))
+        return dict(zip(indexes, map(_parse, found), strict=True))
+
+    async def ask(node: Node) -> tuple[Node, dict[int, _Estimate]]:
+        return node, parse(await node.call("contract_estimate", params))
 
     first, estimates = await cluster.run(ask)
     for node in cluster.nodes:
         if node is first or _is_complete(estimates):
             continue
         with suppress(WitanError):
-            _, others = await ask(node)
-            _merge(estimates, others)
+            _merge(estimates, parse(await node.call_within("contract_estimate", params, _FURTHER_NODE_TIMEOUT_S)))
     return estimates
 
 
