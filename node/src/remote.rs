@@ -193,12 +193,16 @@ impl RemoteGroups {
         }
     }
 
-    /// Returns the error for a query that only a host of `group` can serve, naming its members.
+    /// Returns the error for a query that only a host of `group` can serve, naming its other members.
     pub(crate) fn not_hosted(&self, group: GroupId) -> RpcError {
-        match self.has(group) {
-            true => RpcError::NotHosted { group, nodes: self.names(group) },
-            false => RpcError::not_found(format!("group {group}")),
+        if !self.has(group) {
+            return RpcError::not_found(format!("group {group}"));
         }
+        // A member lacks the ledger of a shard that retired before its snapshot.
+        let (directory, me) = (self.topology.directory.get(), self.network.node());
+        let members = directory.members(group);
+        let others = members.iter().filter(|member| member.node != me);
+        RpcError::NotHosted { group, nodes: others.map(|member| member.name.clone()).collect() }
     }
 
     /// Returns the connected members on this node's branch, rotated on each call to spread the load.

@@ -102,7 +102,7 @@ impl Rejection {
                 "submit it again once the operators have freed disk space; `witan explain` names the nodes"
             }
             Rejection::NeedsProtocol => {
-                "install the newer release on every validator, then run `witan chain upgrade`"
+                "run `witan chain upgrade`, after installing the newer release on each validator that lacks it"
             }
         }
     }
@@ -223,11 +223,11 @@ pub enum RpcError {
         what: String,
     },
     /// This node does not host the group.
-    #[error("this node does not host group {group}; it is hosted by {}", nodes.join(", "))]
+    #[error("this node does not host group {group}{}", suggest_hosts(nodes))]
     NotHosted {
         /// The group.
         group: GroupId,
-        /// The names of its members, which host it.
+        /// The names of its other members. Those of a retired shard may have lost its ledger.
         nodes: Vec<String>,
     },
     /// The height is below what this node keeps.
@@ -476,9 +476,12 @@ impl RpcError {
             RpcError::NotFound { .. } => "see node_status for this node's groups and heights",
             RpcError::NotHosted { .. } => {
                 "send the request to one of the nodes in `nodes`; this node forwards only value reads and \
-                 transactions"
+                 transactions. A retired shard is not in snapshots, so restored nodes lack it"
             }
-            RpcError::Pruned { .. } => "request oldestHeight or above, or use a node that keeps more history",
+            RpcError::Pruned { .. } => {
+                "request oldestHeight or above, or use a node that keeps more history. No node has a key's heights from \
+                 before a slot move brought it to its shard"
+            }
             RpcError::FutureHeight { .. } => "retry once node_status shows that height",
             RpcError::NotReady { reason: NotReady::Unproved, .. } => {
                 "retry shortly: each block is sealed right after it executes, and tx_submit with wait \
@@ -550,6 +553,14 @@ impl RpcError {
             data.insert("hint".into(), self.hint().into());
         }
         data
+    }
+}
+
+fn suggest_hosts(nodes: &[String]) -> String {
+    if nodes.is_empty() {
+        ", which has no other member".into()
+    } else {
+        format!("; try {}", nodes.join(", "))
     }
 }
 

@@ -94,12 +94,18 @@ impl Contact {
         else {
             return failed(error);
         };
-        let add = command(network.folder(), "testnet add");
-        CliError::failed(format!(
-            "no running node hosts every group that this request needs: group {group} is hosted only by {}; \
-             start one of them, or add a follower of all groups with `{add}`",
-            nodes.join(", ")
-        ))
+        let stopped: Vec<&str> =
+            nodes.iter().map(String::as_str).filter(|name| !network.is_running(name)).collect();
+        let remedy = if stopped.is_empty() {
+            format!(
+                "add a follower of all groups with `{}`. If group {group} is retired, only a member that has kept its ledger \
+                 can serve it, because snapshots omit retired shards",
+                command(network.folder(), "testnet add")
+            )
+        } else {
+            format!("start a member of group {group}: {}", stopped.join(", "))
+        };
+        CliError::failed(format!("no running node hosts every group that this request needs; {remedy}"))
     }
 }
 

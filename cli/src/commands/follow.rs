@@ -231,7 +231,7 @@ async fn print_all<S: Follow>(
                 return Ok(());
             }
         },
-        Err(error) => (error, None),
+        Err(error) => (error, hosts.requested_start()),
     };
     if group.is_some() || !hosts.is_elsewhere(&error) {
         return Err(failed(error));

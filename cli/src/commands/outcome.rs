@@ -58,11 +58,28 @@ pub(super) fn describe_calls(result: &TransactionResult, hex: bool) -> String {
     }
     if let Some(failed) = &result.failed_call {
         text += &format!("\nfailed op {}: {}", failed.op, describe_failed_call(failed));
-        if failed.cause == CallCause::WrongWithdrawal.name() {
-            text += "\n  Declare the exact amount with --withdraw. Only a node that hosts the contract can estimate it.";
-        }
+        text += &advise_on_failed_call(failed);
     }
     text
+}
+
+/// A further line with the likely remedy, or nothing.
+pub(super) fn advise_on_failed_call(failed: &FailedCall) -> String {
+    let advice = match failed.code {
+        Some(1_000_001) => {
+            "In the Rust SDK, this means that the input does not match the arguments: pass each with --arg TYPE:VALUE."
+        }
+        Some(1_000_002) => {
+            "In the Rust SDK, this means that a stored value has another type, as after an upgrade without a migration."
+        }
+        Some(1_000_003) => "In the Rust SDK, this means that the method takes no deposit.",
+        _ if failed.cause == CallCause::WrongWithdrawal.name() => {
+            "Try again, or declare the exact amount with --withdraw. An estimate needs a node that hosts the contract, and the \
+             amount may have changed since."
+        }
+        _ => return String::new(),
+    };
+    format!("\n  {advice}")
 }
 
 pub(super) fn describe_failed_call(failed: &FailedCall) -> String {

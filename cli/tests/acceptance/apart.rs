@@ -42,7 +42,7 @@ async fn a_command_about_any_group_finds_a_node_that_hosts_it(testnet: &mut Test
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let named = testnet.run(&["chain", "block", "--group", "2", "--rpc", rpc]).await;
     assert!(
-        named.code == Some(1) && named.stderr.contains("it is hosted by n2, n3"),
+        named.code == Some(1) && named.stderr.contains("does not host group 2; try n2, n3"),
         "who names a node wants its answer: {named:?}"
     );
 }
@@ -101,7 +101,7 @@ async fn a_scan_goes_on_at_nodes_that_host_the_next_group(testnet: &mut Testnet)
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let of_one = testnet.run(&["state", "scan", "--prefix", "spanning/", "--rpc", rpc]).await;
     assert!(
-        of_one.code == Some(1) && of_one.stderr.contains("it is hosted by n2, n3"),
+        of_one.code == Some(1) && of_one.stderr.contains("does not host group 2; try n2, n3"),
         "a part of the keys is never shown as all of them: {of_one:?}"
     );
 }

@@ -43,6 +43,23 @@ fn hostile_guests_fail_alike_and_any_node_serves_the_granted_accounts() {
     });
 }
 
+/// No node hosts both shards.
+#[test]
+fn clients_find_the_hosts_of_a_contract() {
+    let slot = Slot::take();
+    let (max_tx_lifetime, port_base) = (Some(2 * LIFETIME), slot.port_base());
+    let group_nodes = [(GroupId(1), vec![0, 1]), (GroupId(2), vec![2, 3])].into();
+    let spec = Spec { shards: 2, group_nodes, max_tx_lifetime, port_base, ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        testnet.settled().await;
+        sharing!(testnet:
+            hosting::a_writer_gets_a_withdrawal_from_a_later_node_that_hosts_the_contract,
+            hosting::all_events_include_those_of_a_retired_shard_on_other_nodes,
+        );
+    });
+}
+
 /// The first case raises the protocol version, and the last makes the node require a token.
 #[test]
 fn contracts_need_protocol_6_survive_a_pruned_restore_and_obey_rpc_tokens() {

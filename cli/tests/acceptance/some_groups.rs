@@ -167,10 +167,7 @@ async fn what_a_node_lacks_it_says_who_has(testnet: &mut Testnet) {
         .await;
         let block = client.block(group, At::Latest, TransactionDetail::None).await.unwrap_err().to_string();
         let hosts = if place == 0 { "n0, n1, n2, n3" } else { "n2, n3, n4, n5" };
-        assert!(
-            block.contains(&format!("this node does not host group {group}; it is hosted by {hosts}")),
-            "{block}"
-        );
+        assert!(block.contains(&format!("this node does not host group {group}; try {hosts}")), "{block}");
     }
     let unknown = testnet.signed(vec![put(&both[1], "never sent")]).id();
     let told = testnet.client("n0").transaction(unknown).await.unwrap();

@@ -445,3 +445,12 @@ fn a_block_that_a_replaced_recovery_may_have_discarded_is_left_to_the_hosts() {
         reads_true(&stage.read(Some(5)).unwrap(), 5);
     }
 }
+
+#[test]
+fn a_member_without_the_ledger_does_not_refer_clients_to_itself() {
+    let stage = Stage::new([honest; 4]);
+    stage.elsewhere.topology.hosted.set(BTreeSet::from([GroupId::ROOT]));
+    let refusal = |group| stage.elsewhere.not_hosted(group).to_string();
+    assert_eq!(refusal(GroupId(1)), "this node does not host group 1, which has no other member");
+    assert_eq!(refusal(GROUP), "this node does not host group 2; try n0, n1, n2, n3");
+}

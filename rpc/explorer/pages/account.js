@@ -12,11 +12,11 @@ import { Outcome } from "./transaction.js";
 const LOOK_MS = 3000;
 const PAGE = 25;
 
-export function transactionRows(items) {
+export function transactionRows(items, role = (tx) => tx.role ?? "") {
   return items.map((tx) => [
     html`<${Tx} id=${tx.txId} />`,
     html`<${Outcome} status=${tx.status} reason=${tx.reason} />`,
-    tx.role ?? "",
+    role(tx),
     html`<${BlockRef} group=${tx.group} height=${tx.height} />`,
     html`<span class="num">${date(tx.timeMs)}</span>`,
   ]);
@@ -59,7 +59,7 @@ export function Account({ about: [account] }) {
       ${contract && !(list instanceof Error) && html`<${RecentEvents} contract=${account} transactions=${list.items} />`}
       <${Card} title="Transactions" side=${html`<span class="faint">${contract ? "that use or pay this contract" : "signed by or paid to this account"}, newest first</span>`}>
         ${list instanceof Error ? html`<${Failure} error=${list} />` : html`<${Missing} covered=${list.at} />
-          <${Table} head=${["Transaction", "Outcome", "Role", "Block", "Block time"]} rows=${transactionRows(list.items)}
+          <${Table} head=${["Transaction", "Outcome", "Role", "Block", "Block time"]} rows=${transactionRows(list.items, contract && (() => "contract"))}
             keys=${list.items.map((tx) => tx.txId + tx.role)} empty="No transactions found on this node." testid="account-transactions" />
           <p class="steps">${cursors.length > 1 && html`<button type="button" onClick=${() => setCursors(cursors.slice(0, -1))}>← newer</button>`}
             ${list.nextCursor && html`<button type="button" onClick=${() => setCursors([...cursors, list.nextCursor].slice(-100))}>older →</button>`}</p>`}

@@ -168,7 +168,7 @@ function Proof({ tx }) {
   if (!ready) return html`<p class="empty">${tx.status === "expired" ? "An expired transaction has no receipt to prove." : "It can be proved once it is finished and sealed in every group."}</p>`;
   const failedCheck = state.data?.verified.receipt.outcome.failedCheck;
   const { calls: results = [], failedCall } = state.data?.verified ?? {};
-  return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint" data-testid="proved-outcome">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${
+  return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint" data-testid="proved-outcome">Proved: it ${state.data.verified.receipt.outcome.status === "failed" ? "" : "was "}<b>${state.data.verified.receipt.outcome.status}</b>${
     failedCheck === undefined ? "" : ` at the check with index ${failedCheck}`}${
     failedCall ? ` at the op with index ${failedCall.op}, with ${failedCall.cause === "REJECTED" ? `error code ${failedCall.code}` : failedCall.cause}` : ""}${
     results.length > 0 ? " with the contract results shown" : ""}${

@@ -7,8 +7,13 @@ use crate::parameter::{At, IdText, Since};
 use crate::subscriptions::SubscribeEvents;
 use crate::transaction_json::unsigned_to_json;
 use crate::view::{ContractView, EstimateView, EventNews, Generation, Position, QueryView, TxStatusView};
+use std::time::Duration;
+use tokio::time::timeout;
 use witan_types::contract::{MAX_FUEL, address};
 use witan_types::{Account, GroupId, Op, Transaction};
+
+/// The wait for each further node's estimate. It counts against the transaction's lifetime.
+const ESTIMATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[expect(clippy::missing_errors_doc, reason = "every call fails like `Client::call`")]
 impl Client {
@@ -76,6 +81,32 @@ impl Subscriber {
 }
 
 impl EstimateView {
+    /// Asks other nodes for the ops that lack a measurement, because a node runs only the contracts that it hosts. A node that
+    /// fails, or takes more than two seconds, is skipped.
+    pub async fn complete(&mut self, transaction: &Transaction, others: impl IntoIterator<Item = Client>) {
+        let mut others = others.into_iter();
+        while !self.is_complete()
+            && let Some(node) = others.next()
+        {
+            if let Ok(Ok(other)) = timeout(ESTIMATE_TIMEOUT, node.estimate_contracts(transaction)).await {
+                self.merge(other);
+            }
+        }
+    }
+
+    /// Whether every op is measured, up to the first that fails.
+    fn is_complete(&self) -> bool {
+        self.items.iter().find(|item| item.fuel_used.is_none()).is_none_or(|item| item.failed_call.is_some())
+    }
+
+    fn merge(&mut self, other: EstimateView) {
+        for (item, other) in self.items.iter_mut().zip(other.items) {
+            if item.fuel_used.is_none() && (other.fuel_used.is_some() || other.failed_call.is_some()) {
+                *item = other;
+            }
+        }
+    }
+
     /// Sets the fuel of the contract ops that declare 0, and the withdrawals of the calls whose indexes are in
     /// `open_withdrawals`. If declared fuel leaves too little of the transaction's limit, the margins shrink first.
     pub fn fill(&self, ops: &mut [Op], open_withdrawals: &[usize]) {
@@ -157,7 +188,9 @@ impl Writer {
     pub(super) async fn estimate(&self, transaction: &mut Transaction) -> Answer<()> {
         if transaction.ops.iter().any(|op| op.fuel() == Some(0)) {
             let unsigned = &*transaction;
-            let estimate = self.ask(|node| async move { node.estimate_contracts(unsigned).await }).await?;
+            let mut estimate =
+                self.ask(|node| async move { node.estimate_contracts(unsigned).await }).await?;
+            estimate.complete(unsigned, self.others()).await;
             let open = open_withdrawals(&transaction.ops);
             estimate.fill(&mut transaction.ops, &open);
         }

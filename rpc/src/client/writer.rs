@@ -160,6 +160,12 @@ impl Writer {
         Account(self.key.public())
     }
 
+    /// All nodes but the one to ask first, in turn.
+    pub(super) fn others(&self) -> Vec<Client> {
+        let first = self.current.load(Ordering::Relaxed);
+        self.nodes.iter().cycle().skip(first).take(self.nodes.len()).skip(1).cloned().collect()
+    }
+
     /// Starts later requests at the next node.
     pub(super) fn rotate(&self) {
         self.current.fetch_add(1, Ordering::Relaxed);

@@ -6,7 +6,7 @@ use crate::error::RpcError;
 use crate::view::TxStatusView;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use witan_types::contract::{code_keys, descriptor_key, result_owner};
+use witan_types::contract::{code_keys, data_key, descriptor_key, result_owner};
 use witan_types::{Key, Op, Transaction};
 
 /// A kind of access.
@@ -126,6 +126,13 @@ impl Grant {
                 self.require_contract_op(transaction, op)
             }
         })
+    }
+
+    /// A dry run also returns the keys and values that contracts would write.
+    pub(super) fn require_dry_run(&self, transaction: &Transaction) -> Result<(), RpcError> {
+        self.require_transaction(transaction)?;
+        let mut contracts = transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer));
+        contracts.try_for_each(|contract| self.require_covered(&data_key(&contract, b"").0))
     }
 
     /// A contract's result can show any of its state, so its ops are reads of its descriptor.

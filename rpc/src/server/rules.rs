@@ -131,8 +131,8 @@ impl Rule for methods::SimulateTransaction {
         // It returns the values that adds, appends and transfers would leave.
         grant.require_scope(Scope::Read, "a dry run")?;
         match self.trial()? {
-            Trial::Signed(signed) => grant.require_transaction(&signed.transaction),
-            Trial::Unsigned(transaction) => grant.require_transaction(&transaction),
+            Trial::Signed(signed) => grant.require_dry_run(&signed.transaction),
+            Trial::Unsigned(transaction) => grant.require_dry_run(&transaction),
         }
     }
 }

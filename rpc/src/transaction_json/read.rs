@@ -142,7 +142,7 @@ fn read_op(object: &Object<'_>) -> Result<Op> {
         kind @ ("deploy" | "upgrade") => read_new_code(object, kind == "deploy"),
         "call" => {
             object.only(&["op", "contract", "method", "input", "fuel", "deposit", "withdraw"])?;
-            let amount = |field| object.optional_number(field, AMOUNT).map(Option::unwrap_or_default);
+            let amount = |field| if object.is_set(field) { object.number(field, AMOUNT) } else { Ok(0) };
             Ok(Op::Call {
                 contract: object.parsed("contract", CONTRACT)?,
                 method: object.text("method", "the name of a method")?.to_owned(),
@@ -164,8 +164,8 @@ fn read_new_code(object: &Object<'_>, is_deploy: bool) -> Result<Op> {
     if !is_deploy && !object.has("admin") {
         return Err(object.wrong("admin", "the admin after the upgrade, or null to make the code final"));
     }
-    let has_admin = object.json.get("admin").is_some_and(|admin| !admin.is_null());
-    let admin = has_admin.then(|| object.parsed("admin", "an account, witan1...")).transpose()?;
+    let admin =
+        object.is_set("admin").then(|| object.parsed("admin", "an account, witan1...")).transpose()?;
     let (input, fuel) = (object.input()?, object.number("fuel", FUEL)?);
     Ok(match is_deploy {
         true => Op::Deploy { salt: object.number("salt", SALT)?, code, admin, input, fuel },
@@ -250,7 +250,7 @@ impl<'a> Object<'a> {
     }
 
     fn input(&self) -> Result<Vec<u8>> {
-        if self.has("input") { self.bytes("input") } else { Ok(Vec::new()) }
+        if self.is_set("input") { self.bytes("input") } else { Ok(Vec::new()) }
     }
 
     fn key(&self) -> Result<Key> {
@@ -259,6 +259,11 @@ impl<'a> Object<'a> {
 
     pub(super) fn has(&self, field: &str) -> bool {
         self.json.contains_key(field)
+    }
+
+    /// Whether a field is present and not null.
+    fn is_set(&self, field: &str) -> bool {
+        self.json.get(field).is_some_and(|value| !value.is_null())
     }
 
     /// The object in a field.

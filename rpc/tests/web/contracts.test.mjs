@@ -107,7 +107,7 @@ test("the explorer shows contracts", async (t) => {
     await open(`tx/${failed.outcome.txId}`);
     assert.equal(await textOf("failed-call"), "index 1, REJECTED: the contract returned error code 1000003");
     includes(await page.getByTestId("ops").locator("tr", { hasText: "failed" }).innerText(), "Deposit", "1,234");
-    includes(await textOf("proved-outcome"), "at the op with index 1, with error code 1000003");
+    includes(await textOf("proved-outcome"), "it failed at the op with index 1, with error code 1000003");
     await picture(page, "failed-call");
   });
 

@@ -52,7 +52,7 @@ fn a_question_about_another_group_goes_to_a_running_host_of_it() {
     let named = Contact::find(&context(folder.path(), Some(rpc), true)).unwrap();
     let (answered, asked) = ask(&network, &named, of_group_2);
     let error = answered.unwrap_err().to_string();
-    assert!(error.contains("this node does not host group 2; it is hosted by n2, n3"), "{error}");
+    assert!(error.contains("this node does not host group 2; try n2, n3"), "{error}");
     assert_eq!(asked, ["n0"], "who names a node wants its answer");
 }
 
@@ -81,4 +81,18 @@ fn a_host_that_does_not_answer_yet_is_passed_over() {
     };
     let (answered, asked) = ask(&network, &contact, starting);
     assert_eq!((answered.is_ok(), asked.len()), (true, 3));
+}
+
+#[test]
+fn only_stopped_members_are_suggested_when_every_running_node_lacks_the_group() {
+    let error_with = |running: &[&str]| {
+        let folder = tempfile::tempdir().unwrap();
+        let network = split(folder.path(), running);
+        let contact = Contact::find(&context(folder.path(), None, false)).unwrap();
+        ask(&network, &contact, |_| refusal(2)).0.unwrap_err().to_string()
+    };
+    let error = error_with(&["n0", "n2"]);
+    assert!(error.ends_with("start a member of group 2: n3"), "{error}");
+    let error = error_with(&["n0", "n2", "n3"]);
+    assert!(error.contains("snapshots omit retired shards") && !error.contains("start"), "{error}");
 }

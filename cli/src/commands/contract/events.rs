@@ -65,13 +65,16 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
 
 /// The flags that reach the kept events, given each group's oldest height. `None` if the node has all blocks.
 fn advise_on_pruning(oldest: impl Iterator<Item = (GroupId, Height)>) -> Option<String> {
-    let oldest: Vec<_> = oldest.collect();
-    let flags =
-        |(group, height): &(GroupId, Height)| format!("\n  --group {group} --from {}", height.max(&1));
+    let oldest: Vec<_> = oldest.filter(|(group, _)| *group != GroupId::ROOT).collect();
+    // A restored node has the state at its oldest height, but not that block's events.
+    let flags = |(group, height): &(GroupId, Height)| {
+        format!("\n  --group {group} --from {}", height.saturating_add(1))
+    };
     let flags: String = oldest.iter().map(flags).collect();
-    let advice =
-        format!("The node lacks older blocks. Instead of --all, follow each group from its oldest:{flags}");
-    oldest.iter().any(|(_, height)| *height > 1).then_some(advice)
+    let advice = format!(
+        "The node lacks older blocks. Instead of --all, follow each shard from a block that it has:{flags}"
+    );
+    oldest.iter().any(|(_, height)| *height > 0).then_some(advice)
 }
 
 fn line(news: &EventNews, args: &Args) -> Result<follow::Line, CliError> {
@@ -91,10 +94,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_pruned_node_gets_advice_and_it_covers_every_group() {
+    fn only_a_pruned_node_gets_advice_and_it_covers_every_shard() {
         let advise =
             |heights: [Height; 2]| advise_on_pruning([GroupId(0), GroupId(1)].into_iter().zip(heights));
-        assert_eq!(advise([0, 1]), None);
-        assert!(advise([0, 251]).unwrap().ends_with("\n  --group 0 --from 1\n  --group 1 --from 251"));
+        assert_eq!(advise([90, 0]), None);
+        assert!(advise([0, 251]).unwrap().ends_with("has:\n  --group 1 --from 252"));
     }
 }

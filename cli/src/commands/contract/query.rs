@@ -2,7 +2,7 @@
 
 use super::values::{self, Input, Type};
 use crate::commands::contact::Contact;
-use crate::commands::outcome::describe_failed_call;
+use crate::commands::outcome::{advise_on_failed_call, describe_failed_call};
 use crate::commands::signer::find_account;
 use crate::commands::state::{parse_at, place, warn_if_out_of_touch};
 use crate::commands::text;
@@ -22,7 +22,7 @@ pub(super) struct Args {
     /// Decode the output as these comma-separated types
     #[arg(long, value_delimiter = ',', value_name = "TYPES")]
     returns: Vec<Type>,
-    /// Account that the contract sees as the signer: an address, index or key file. Nothing is signed
+    /// Account that the contract sees as the signer: an address, index or key file. Nothing is signed [default: 32 zero bytes]
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
     /// Block to read at: latest, sealed or a height
@@ -44,7 +44,8 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let mut document = serde_json::to_value(&view).map_err(CliError::failed)?;
     if let Some(failed) = &view.failed_call {
         if !context.output.is_json() {
-            return Err(CliError::failed(format!("the query failed: {}", describe_failed_call(failed))));
+            let (cause, advice) = (describe_failed_call(failed), advise_on_failed_call(failed));
+            return Err(CliError::failed(format!("the query failed: {cause}{advice}")));
         }
         context.output.result(&document, String::new);
         return Err(CliError::Exit(1));

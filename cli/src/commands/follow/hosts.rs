@@ -25,6 +25,15 @@ impl<'a, S: Follow> Hosts<'a, S> {
         self.contact.has_others() && matches!(error.rpc(), Some(RpcError::NotHosted { .. }))
     }
 
+    /// The positions at which the subscription to all groups starts, unless it starts now.
+    pub(super) fn requested_start(&self) -> Option<Vec<Bookmark>> {
+        match (self.request)(None, None).chains()?.1.take()? {
+            Since::Positions(positions) => Some(positions.into_iter().map(Bookmark::from).collect()),
+            Since::Bookmarks(bookmarks) => Some(bookmarks),
+            Since::Height(_) => None,
+        }
+    }
+
     pub(super) async fn subscribe(
         &self,
         group: Option<GroupId>,

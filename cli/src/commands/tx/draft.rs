@@ -102,7 +102,7 @@ impl Draft {
                 "the transaction is too large: {size} bytes, and the limit is {MAX_TRANSACTION_BYTES}"
             )));
         }
-        estimate::fill(transaction, &self.open_withdrawals, &self.contact).await?;
+        estimate::fill(transaction, &self.open_withdrawals, &self.contact, context).await?;
         Ok(transaction.clone().sign(&self.key))
     }
 }

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use witan_rpc::transaction_json::unsigned_to_json;
-use witan_rpc::{SimulatedState, SimulationView};
+use witan_rpc::{SimulatedState, SimulationView, ValueView};
 use witan_types::{Check, Op, SecretKey, SignedTransaction, Transaction, Wire as _};
 
 /// Has the node try a transaction, and prints it with what would become of it.
@@ -90,7 +90,13 @@ fn describe(simulated: &SimulationView, hex: bool) -> String {
     }
     said += &describe_calls(&simulated.result, hex);
     for write in &simulated.writes {
-        let value = write.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
+        let value = match &write.value {
+            None => "(deleted)".to_owned(),
+            Some(ValueView::Bytes(code)) if write.key.starts_with(b"@/code/") => {
+                format!("({} bytes of code)", code.len())
+            }
+            Some(value) => text::show_value(value, hex),
+        };
         said += &format!("\nwrites {} = {value}  (group {})", text::show(&write.key, hex), write.group);
     }
     for locked in &simulated.locked {

@@ -29,7 +29,9 @@ pub(super) fn read(
 
 fn open_withdrawals(file: &Value) -> Vec<usize> {
     let ops = file.get("ops").unwrap_or(file).as_array().into_iter().flatten();
-    let is_open = |op: &Value| op.get("op").is_some_and(|it| it == "call") && op.get("withdraw").is_none();
+    let is_open = |op: &Value| {
+        op.get("op").is_some_and(|it| it == "call") && op.get("withdraw").is_none_or(Value::is_null)
+    };
     ops.enumerate().filter(|(_, op)| is_open(op)).map(|(index, _)| index).collect()
 }
 

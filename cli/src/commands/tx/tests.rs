@@ -152,6 +152,7 @@ fn a_file_may_leave_fuel_and_withdrawals_to_the_estimate() {
     let ops = json!([
         {"op": "call", "contract": contract.to_string(), "method": "m", "input": "text", "withdraw": "0"},
         {"op": "call", "contract": contract.to_string(), "method": "m", "input": "0x00ff", "fuel": 7},
+        {"op": "call", "contract": contract.to_string(), "method": "m", "input": null, "deposit": null, "withdraw": null},
     ]);
     let call = |input: &[u8], fuel| Op::Call {
         contract,
@@ -165,8 +166,8 @@ fn a_file_may_leave_fuel_and_withdrawals_to_the_estimate() {
         let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         std::fs::write(&path, given.to_string()).unwrap();
         let (transaction, open_withdrawals) = file::read(&path, &frame(), false).unwrap();
-        assert_eq!(transaction.ops, [call(b"text", 0), call(&[0, 255], 7)]);
-        assert_eq!(open_withdrawals, [1]);
+        assert_eq!(transaction.ops, [call(b"text", 0), call(&[0, 255], 7), call(b"", 0)]);
+        assert_eq!(open_withdrawals, [1, 2]);
     }
     let wrong =
         json!([{"op": "get", "key": "a"}, {"op": "deploy", "salt": "1", "code": "0x", "input": "0xz"}]);

@@ -6,7 +6,9 @@ use super::{
 use crate::command::{run, text};
 use crate::epochs::govern;
 use crate::network::Testnet;
+use crate::traffic::LIFETIME;
 use witan_rpc::{At, Client, ClientError, RpcError, TxStatusView, WriteError};
+use witan_testnet::unix_ms;
 use witan_types::Account;
 use witan_types::contract::descriptor_key;
 
@@ -95,6 +97,14 @@ pub(super) async fn an_rpc_token_reaches_only_the_contracts_in_its_prefixes(test
 
     let caller = client_with(testnet, "caller", &["--prefix", &prefix]).await;
     assert_eq!(abilities(testnet, &caller, own).await, ["get", "query", "estimate", "events", "call"]);
+    let dry_runs = async |client: &Client| {
+        let mut payment = testnet.unsigned(0, vec![transfer(own, account(testnet, 1), 1)]);
+        payment.expires_at_ms = unix_ms() + u64::try_from(LIFETIME.as_millis()).unwrap();
+        is_allowed(client.simulate_unsigned(&payment).await)
+    };
+    assert!(!dry_runs(&caller).await, "a dry run shows the contract's storage");
+    let inspector = client_with(testnet, "inspector", &["--prefix", &prefix, "--prefix", "@/data/"]).await;
+    assert!(dry_runs(&inspector).await);
     assert_eq!(abilities(testnet, &caller, other).await, [""; 0]);
     assert_eq!(refusal(send_through(testnet, caller, 0, vec![deploy.clone()]).await), Some("FORBIDDEN"));
 

@@ -1,13 +1,14 @@
 //! Contracts through a node that does not host their shard.
 
 use super::{
-    SUPPLY, TOKEN, account, ask, balance, balance_query, deploy_token, deployment, describe, result_of,
-    send_through, transfer,
+    SUPPLY, TOKEN, account, ask, balance, balance_query, decide, deploy_token, deployment, describe,
+    result_of, send, send_through, transfer,
 };
+use crate::epochs::govern;
 use crate::network::Testnet;
 use serde_json::{Value, json};
-use witan_rpc::Encoding;
 use witan_rpc::transaction_json::unsigned_to_json;
+use witan_rpc::{Encoding, Writer};
 use witan_types::contract::MAX_FUEL;
 use witan_types::{Op, sha256};
 
@@ -55,4 +56,44 @@ pub(super) async fn a_node_without_the_shard_submits_describes_and_estimates_but
     let data = &refused["error"]["data"];
     assert_eq!((&data["reason"], &data["group"]), (&json!("NOT_FOUND"), &json!(2)), "{refused}");
     assert_eq!(data["nodes"].as_array().unwrap().len(), 3, "{refused}");
+
+    for (node, warns) in [("n3", true), ("n0", false)] {
+        let rpc = &testnet.network.node(node).unwrap().rpc;
+        let called = testnet.run(&["contract", "call", &remote.to_string(), "supply", "--rpc", rpc]).await;
+        assert_eq!(
+            (called.code, called.stderr.contains("no node measured op 0")),
+            (Some(0), warns),
+            "{called:?}"
+        );
+    }
+}
+
+pub(super) async fn a_writer_gets_a_withdrawal_from_a_later_node_that_hosts_the_contract(
+    testnet: &mut Testnet,
+) {
+    let code = include_bytes!("../../../../contracts/examples/wasm/escrow.wasm");
+    let (deploy, escrow) = deployment(testnet, 0, 2, code, &[]).await;
+    let nodes = ["n0", "n2"].map(|name| testnet.client(name));
+    let writer = Writer::connect(nodes.into(), testnet.secret(0)).await.unwrap();
+    decide(&writer, vec![deploy]).await.unwrap();
+    let (id, party) = (1_u64.to_le_bytes(), writer.account().0.0);
+    let terms = [&id[..], &party, &party, &u64::MAX.to_le_bytes()].concat();
+    let name = [&party[..], &id].concat();
+    for (method, input, deposit) in [("open", terms, 50), ("release", name.clone(), 0), ("claim", name, 0)] {
+        testnet.settled().await;
+        let op = Op::Call { contract: escrow, method: method.into(), input, fuel: 0, deposit, withdraw: 0 };
+        decide(&writer, vec![op]).await.unwrap();
+    }
+    testnet.settled().await;
+    assert_eq!(describe(testnet, "n2", escrow).await["balance"], "0");
+}
+
+pub(super) async fn all_events_include_those_of_a_retired_shard_on_other_nodes(testnet: &mut Testnet) {
+    let token = deploy_token(testnet, 0, 2).await;
+    let payment = transfer(token, account(testnet, 1), 7);
+    send(testnet, 0, vec![payment.clone()]).await.unwrap();
+    govern(testnet, "shard drain 2").await;
+    send(testnet, 0, vec![payment]).await.unwrap();
+    let shown = testnet.run(&["contract", "events", &token.to_string(), "--all", "--limit", "2"]).await;
+    assert!(shown.stdout.contains("event 0:") && shown.stdout.contains("event 1:"), "{shown:?}");
 }

@@ -4,6 +4,9 @@ use super::{account, balance, deploy_token, describe, result_of, send, transfer}
 use crate::command::{run, text};
 use crate::network::{DEADLINE, Testnet};
 use crate::wait::{require, until};
+use witan_rpc::view::Position;
+use witan_rpc::{EventNews, Since};
+use witan_types::GroupId;
 
 pub(super) async fn a_contract_runs_after_a_restore_from_a_pruned_ledger(testnet: &mut Testnet) {
     let (payee, token) = (account(testnet, 1), deploy_token(testnet, 0, 1).await);
@@ -32,7 +35,26 @@ pub(super) async fn a_contract_runs_after_a_restore_from_a_pruned_ledger(testnet
 
     assert_eq!(describe(testnet, "n0", token).await, view);
     // The code is no longer cached, which must not change the fuel.
-    let next = result_of(&pay(testnet).await)["calls"][0].take();
+    let status = pay(testnet).await;
+    let next = result_of(&status)["calls"][0].take();
     assert_eq!((&next["fuelUsed"], &next["firstEvent"]), (&last["fuelUsed"], &view["events"]), "{next}");
     assert_eq!(balance(testnet, "n0", token, payee).await, paid + 1);
+
+    // The root group's first block is gone, and cannot have had events.
+    let start = [(0, 1), (1, status.height.unwrap())].map(|(id, height)| Position {
+        group: GroupId(id),
+        height,
+        index: 0,
+    });
+    let subscriber = testnet.client("n0").subscriber().await.unwrap();
+    let mut events = subscriber.events(token, Some(Since::Positions(start.into()))).await.unwrap();
+    let EventNews::Event(event) =
+        tokio::time::timeout(DEADLINE, events.next()).await.unwrap().unwrap().unwrap();
+    assert_eq!(event.tx_id, status.tx_id);
+
+    let follow = ["contract", "events", &token.to_string(), "--limit", "1"];
+    let refused = testnet.run(&[&follow[..], &["--all"]].concat()).await;
+    let advice = refused.stderr.lines().find(|line| line.contains("--group 1")).unwrap();
+    let shown = testnet.run(&follow.into_iter().chain(advice.split_whitespace()).collect::<Vec<_>>()).await;
+    assert!(shown.stdout.starts_with(&format!("event {}:", event.sequence)), "{shown:?}");
 }

@@ -47,3 +47,15 @@ fn a_faulty_estimate_cannot_exceed_the_limit() {
     ]);
     assert_eq!(filled(vec![call(0, 0), call(0, 0)], &items), [call(MAX_FUEL, 0), call(0, 0)]);
 }
+
+#[test]
+fn the_hosts_of_different_contracts_complete_an_estimate_together() {
+    let view = |items: [Value; 2]| serde_json::from_value::<EstimateView>(json!({ "items": items })).unwrap();
+    let measured = |op: u8| json!({"op": op, "fuel": 9, "fuelUsed": 7, "withdraw": "5"});
+    let unmeasured = |op: u8| json!({"op": op, "fuel": 4_000_000});
+    let mut estimate = view([measured(0), unmeasured(1)]);
+    assert!(!estimate.is_complete());
+    estimate.merge(view([unmeasured(0), measured(1)]));
+    assert_eq!(estimate, view([measured(0), measured(1)]));
+    assert!(estimate.is_complete());
+}

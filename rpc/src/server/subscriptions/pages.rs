@@ -78,14 +78,16 @@ impl Reading {
                     News::Transaction(TransactionNews::Tx(AccountTransaction { next, generation, ..item }))
                 },
             ),
-            Reading::Events(contract) => {
-                decided(service, place, backend.emitted(contract, place), |item, _, next| {
-                    News::Event(write_as(
-                        EventNews::Event(ContractEvent { next, generation, ..item }),
-                        encoding,
-                    ))
-                })
-            }
+            Reading::Events(contract) => match backend.emitted(contract, place) {
+                // The root group runs no contracts.
+                Err(RpcError::Pruned { oldest_height }) if group == GroupId::ROOT => {
+                    Ok(Page { news: Vec::new(), next: block(group, oldest_height) })
+                }
+                slice => decided(service, place, slice, |item, _, next| {
+                    let event = EventNews::Event(ContractEvent { next, generation, ..item });
+                    News::Event(write_as(event, encoding))
+                }),
+            },
             Reading::State { prefix, with_previous } => {
                 let slice = match backend.changed_keys(prefix, place, *with_previous) {
                     Err(pruned @ RpcError::Pruned { .. }) => {
