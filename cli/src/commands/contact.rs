@@ -96,14 +96,14 @@ impl Contact {
         };
         let stopped: Vec<&str> =
             nodes.iter().map(String::as_str).filter(|name| !network.is_running(name)).collect();
+        let add = format!("add a follower of all groups with `{}`", command(network.folder(), "testnet add"));
         let remedy = if stopped.is_empty() {
             format!(
-                "add a follower of all groups with `{}`. If group {group} is retired, only a member that has kept its ledger \
-                 can serve it, because snapshots omit retired shards",
-                command(network.folder(), "testnet add")
+                "{add}. If group {group} is retired, only a member that has kept its ledger can serve it, because snapshots \
+                 omit retired shards"
             )
         } else {
-            format!("start a member of group {group}: {}", stopped.join(", "))
+            format!("{add}, or start a member of group {group}: {}", stopped.join(", "))
         };
         CliError::failed(format!("no running node hosts every group that this request needs; {remedy}"))
     }

@@ -83,7 +83,7 @@ async fn a_watch_and_a_list_cover_the_groups_of_all_nodes(testnet: &mut Testnet)
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let of_one = testnet.run(&[&list[..], &["--rpc", rpc]].concat()).await;
     assert!(
-        of_one.stderr.contains("omits group 2, which this node does not host; it is hosted by n2, n3"),
+        of_one.stderr.contains("omits group 2: this node does not host group 2; try n2, n3"),
         "{of_one:?}"
     );
 }

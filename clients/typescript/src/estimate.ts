@@ -43,11 +43,12 @@ export async function estimateOps(input: TransactionInput, clients: WitanClient[
   };
   const first = await fromAnyNode(clients, (client) => ask(client), deadlineMs);
   let items = ops.flatMap((op, index) => (isContractOp(op) ? [estimateOf(first.view.items, index)] : []));
+  const timeoutMs = Math.min(options.timeoutMs ?? Infinity, FURTHER_NODE_TIMEOUT_MS);
   // A node measures only the contracts that it hosts.
   for (const client of clients.filter((other) => other !== first.client)) {
     if (isComplete(items)) break;
     try {
-      items = merge(items, (await ask(client, { ...options, timeoutMs: FURTHER_NODE_TIMEOUT_MS })).view.items);
+      items = merge(items, (await ask(client, { ...options, timeoutMs })).view.items);
     } catch {
       options.signal?.throwIfAborted();
     }

@@ -33,7 +33,7 @@ pub(crate) fn engine() -> Engine {
     Engine::new(&config)
 }
 
-/// Runs wasmi's translator. A panic in it follows from the module alone, so it would stop every node, and again at each replay.
+/// Runs wasmi's translator. A panic in it would stop every node with this build, and again at each replay.
 fn translated(translate: impl FnOnce() -> Result<Module, Error> + UnwindSafe) -> Result<Module, ModuleError> {
     catch_unwind(translate).map_err(|_| ModuleError::Untranslatable)?.map_err(|error| {
         // Wasmi does not export the type of this error.

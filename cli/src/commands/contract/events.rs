@@ -66,13 +66,12 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
 /// The flags that reach the kept events, given each group's oldest height. `None` if the node has all blocks.
 fn advise_on_pruning(oldest: impl Iterator<Item = (GroupId, Height)>) -> Option<String> {
     let oldest: Vec<_> = oldest.filter(|(group, _)| *group != GroupId::ROOT).collect();
-    // A restored node has the state at its oldest height, but not that block's events.
-    let flags = |(group, height): &(GroupId, Height)| {
-        format!("\n  --group {group} --from {}", height.saturating_add(1))
-    };
+    let flags =
+        |(group, height): &(GroupId, Height)| format!("\n  --group {group} --from {}", height.max(&1));
     let flags: String = oldest.iter().map(flags).collect();
     let advice = format!(
-        "The node lacks older blocks. Instead of --all, follow each shard from a block that it has:{flags}"
+        "The node lacks older blocks. Instead of --all, follow each shard from its oldest, or from the next if the node was \
+         restored at that height:{flags}"
     );
     oldest.iter().any(|(_, height)| *height > 0).then_some(advice)
 }
@@ -98,6 +97,6 @@ mod tests {
         let advise =
             |heights: [Height; 2]| advise_on_pruning([GroupId(0), GroupId(1)].into_iter().zip(heights));
         assert_eq!(advise([90, 0]), None);
-        assert!(advise([0, 251]).unwrap().ends_with("has:\n  --group 1 --from 252"));
+        assert!(advise([0, 251]).unwrap().ends_with("height:\n  --group 1 --from 251"));
     }
 }

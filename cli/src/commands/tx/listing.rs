@@ -40,10 +40,9 @@ impl Listing {
         let account = named.map(|(name, option)| find_account(name, option, context)).transpose()?;
         let Listed { page, more, missing } = self.all(&Contact::find(context)?, account).await?;
         for (group, nodes) in missing {
-            let nodes = nodes.join(", ");
-            context.output.note(&format!(
-                "the list omits group {group}, which this node does not host; it is hosted by {nodes}"
-            ));
+            context
+                .output
+                .note(&format!("the list omits group {group}: {}", RpcError::NotHosted { group, nodes }));
         }
         if !context.output.is_json() {
             let places: Vec<String> =

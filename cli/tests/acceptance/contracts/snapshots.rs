@@ -54,7 +54,9 @@ pub(super) async fn a_contract_runs_after_a_restore_from_a_pruned_ledger(testnet
 
     let follow = ["contract", "events", &token.to_string(), "--limit", "1"];
     let refused = testnet.run(&[&follow[..], &["--all"]].concat()).await;
-    let advice = refused.stderr.lines().find(|line| line.contains("--group 1")).unwrap();
-    let shown = testnet.run(&follow.into_iter().chain(advice.split_whitespace()).collect::<Vec<_>>()).await;
+    assert!(refused.stderr.contains("from the next if the node was restored"), "{refused:?}");
+    let oldest = refused.stderr.lines().find_map(|line| line.strip_prefix("  --group 1 --from ")).unwrap();
+    let next = (oldest.parse::<u64>().unwrap() + 1).to_string();
+    let shown = testnet.run(&[&follow[..], &["--group", "1", "--from", &next]].concat()).await;
     assert!(shown.stdout.starts_with(&format!("event {}:", event.sequence)), "{shown:?}");
 }
