@@ -11,11 +11,14 @@ use arbitrary::Unstructured;
 use node::Node;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
+use std::ops::Range;
+use wasm_encoder::Instruction as I;
 use wasmi::{Extern, Instance, Module, Store, TrapCode, Val};
+use wasmparser::{BinaryReader, CodeSectionReader, Operator};
 
 const FUEL: i64 = 200_000;
 
-/// Whether a seed's module makes its own NaNs canonical. Only then must engines other than wasmi agree.
+/// Whether a seed's module avoids the bits of NaNs that the standard leaves open. Only then must all engines agree.
 fn is_portable(seed: u64) -> bool {
     seed % 5 < 3
 }
@@ -58,11 +61,36 @@ fn generate(seed: u64) -> Vec<u8> {
         ..wasm_smith::Config::default()
     };
     let module = wasm_smith::Module::new(config, &mut Unstructured::new(&entropy)).unwrap();
-    with_memory_export(&module.to_bytes())
+    adapt(&module.to_bytes(), is_portable(seed))
+}
+
+/// A code section that converts between the float types through integers. The generator does not canonicalize those NaNs, so
+/// `vectors.txt` covers them.
+fn without_float_conversions(code: &[u8], section: Range<usize>) -> Vec<u8> {
+    let bodies = CodeSectionReader::new(BinaryReader::new(&code[section.clone()], section.start)).unwrap();
+    let mut data = Vec::new();
+    bodies.count().encode(&mut data);
+    for body in bodies.into_iter().map(Result::unwrap) {
+        let mut operators = body.get_operators_reader().unwrap();
+        let mut bytes = code[body.range().start..operators.original_position()].to_vec();
+        while !operators.eof() {
+            match operators.read_with_offset().unwrap() {
+                (Operator::F32DemoteF64, _) => {
+                    [I::I64TruncSatF64S, I::F32ConvertI64S].iter().for_each(|it| it.encode(&mut bytes))
+                }
+                (Operator::F64PromoteF32, _) => {
+                    [I::I64TruncSatF32S, I::F64ConvertI64S].iter().for_each(|it| it.encode(&mut bytes))
+                }
+                (_, offset) => bytes.extend(&code[offset..operators.original_position()]),
+            }
+        }
+        bytes.as_slice().encode(&mut data);
+    }
+    data
 }
 
 /// Exports the memory as the ABI requires, and drops the start function, which might not end without metering.
-fn with_memory_export(code: &[u8]) -> Vec<u8> {
+fn adapt(code: &[u8], is_portable: bool) -> Vec<u8> {
     let mut module = wasm_encoder::Module::new();
     for payload in Parser::new(0).parse_all(code).map(Result::unwrap) {
         match (&payload, payload.as_section()) {
@@ -74,6 +102,9 @@ fn with_memory_export(code: &[u8]) -> Vec<u8> {
                 count.encode(&mut data);
                 data.append(bytes);
                 module.section(&RawSection { id: SectionId::Export.into(), data: &data });
+            }
+            (Payload::CodeSectionStart { .. }, Some((id, range))) if is_portable => {
+                module.section(&RawSection { id, data: &without_float_conversions(code, range) });
             }
             (Payload::StartSection { .. }, _) | (_, None) => {}
             (_, Some((id, range))) => drop(module.section(&RawSection { id, data: &code[range] })),

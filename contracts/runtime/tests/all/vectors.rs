@@ -67,6 +67,21 @@ const CASES: &[(&str, &str, &str)] = &[
     ("delete", "", "(call $delete (i32.const 0) (i32.const 3))"),
     ("pay", "", "(call $pay (i32.const 8))"),
     ("emit", "", "(call $emit (i32.const 0) (i32.const 6))"),
+    (
+        "nan-demote-constant",
+        "",
+        "(f32.store (i32.const 8) (f32.demote_f64 (f64.const -nan:0xfffffffffbfff)))",
+    ),
+    (
+        "nan-demote",
+        "",
+        "(i64.store (i32.const 16) (i64.const -2)) (f32.store (i32.const 8) (f32.demote_f64 (f64.load (i32.const 16))))",
+    ),
+    (
+        "nan-promote-loaded",
+        "",
+        "(i32.store (i32.const 16) (i32.const -2)) (f64.store (i32.const 8) (f64.promote_f32 (f32.load (i32.const 16))))",
+    ),
 ];
 
 #[test]
