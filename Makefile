@@ -29,7 +29,7 @@ dist: build
 
 ## Starts four validators here and shows them until Ctrl-C.
 testnet: build
-	$(WITAN) testnet up -n 4
+	$(WITAN) testnet up -n 4 --protocol latest
 
 ## The test tiers, from short to long; CI runs `make test`. SUITES names some of a tier's suites, such as SUITES="sim acceptance".
 check test test-full: install

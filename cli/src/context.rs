@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use witan_rpc::{ClientOptions, TrustRoots, redact_url};
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
+use witan_types::ChainId;
 
 /// The help heading of the flags that select a network or a node.
 const CONNECTION: &str = "Connection options";
@@ -72,6 +73,30 @@ impl Context {
         let (output, is_told) = (Output::new(json), OnceLock::new());
         let (rpc_token, rpc_ca) = (ReadOnce::new(rpc_token), ReadOnce::new(rpc_ca));
         Context { output, rpc, rpc_is_typed, rpc_token, rpc_ca, dir, name, is_told }
+    }
+
+    /// The context of the local network with the same name in another folder, which needs no credentials.
+    pub(crate) fn in_dir(&self, dir: PathBuf) -> Context {
+        let (json, name) = (self.output.is_json(), self.name.clone());
+        Context::new(Global {
+            json,
+            rpc: Vec::new(),
+            rpc_is_typed: false,
+            rpc_token: None,
+            rpc_ca: None,
+            dir,
+            name,
+        })
+    }
+
+    /// Names a chain for the files that record progress on it. The name changes when a local network is reverted, whose
+    /// heights then repeat.
+    pub(crate) fn chain_name(&self, chain: ChainId) -> String {
+        let (chain, network) = (chain.to_string(), self.network().ok());
+        match network.as_ref().map(Network::description).filter(|it| it.chain == chain && it.reverts > 0) {
+            Some(description) => format!("{chain}+{}", description.reverts),
+            None => chain,
+        }
     }
 
     /// The folder that holds local networks.

@@ -31,9 +31,20 @@ pub(crate) struct Blocks {
     pub(crate) end: Option<Height>,
 }
 
+/// A step through the state of a shard.
+pub(crate) enum Found {
+    /// A key that has not expired at the time of the shard's block.
+    Row {
+        row: Row,
+        time_ms: u64,
+    },
+    End,
+}
+
 /// A verified snapshot of all groups.
-pub(crate) struct Surveyed<'a> {
-    genesis: &'a Genesis,
+#[derive(Debug)]
+pub(crate) struct Surveyed {
+    genesis: Genesis,
     directory: Directory,
     rules: BTreeMap<GroupId, Rules>,
     /// The seal and time of each group's block.
@@ -42,12 +53,12 @@ pub(crate) struct Surveyed<'a> {
     completed: usize,
 }
 
-impl<'a> Surveyed<'a> {
+impl Surveyed {
     pub(crate) fn read(
         snapshot: &Path,
-        genesis: &'a Genesis,
+        genesis: &Genesis,
         report: Report<'_>,
-    ) -> Result<(Surveyed<'a>, Cut), ExportError> {
+    ) -> Result<(Surveyed, Cut), ExportError> {
         let (mut survey, mut directory) = (Survey::default(), Directory::first(genesis));
         let (mut heads, mut keys) = (BTreeMap::new(), 0);
         visit_snapshot::<ExportError>(snapshot, genesis, &mut |group, part| {
@@ -70,7 +81,10 @@ impl<'a> Surveyed<'a> {
         let lifetime_ms = genesis.parameters.max_tx_lifetime_ms;
         let rules_of = |group| Some((group, Rules::new(&directory, group, lifetime_ms, Scheme::Ed25519)?));
         let rules = heads.keys().copied().chain(directory.retired()).filter_map(rules_of).collect();
-        Ok((Surveyed { genesis, directory, rules, heads, keys, completed: cut.completed() }, cut))
+        Ok((
+            Surveyed { genesis: genesis.clone(), directory, rules, heads, keys, completed: cut.completed() },
+            cut,
+        ))
     }
 
     /// Every group, with its height in the cut unless it is retired.
@@ -78,6 +92,10 @@ impl<'a> Surveyed<'a> {
         let retired = self.retired().map(|group| (group, None));
         let live = self.heads.iter().map(|(group, (seal, _))| (*group, Some(seal.outcome.height)));
         retired.chain(live).collect::<BTreeMap<_, _>>().into_iter()
+    }
+
+    pub(crate) fn shards(&self) -> usize {
+        self.directory.shards().count()
     }
 
     pub(crate) fn retired(&self) -> impl Iterator<Item = GroupId> {
@@ -97,32 +115,40 @@ impl<'a> Surveyed<'a> {
     pub(crate) fn state(
         &self,
         snapshot: &Path,
-        mut cut: Cut,
+        cut: Cut,
         sink: Sink<'_>,
         report: Report<'_>,
     ) -> Result<Vec<FileEntry>, ExportError> {
-        let mut files = StateFiles {
-            sink,
-            group: GroupId::ROOT,
-            time_ms: 0,
-            table: rows::state_table(),
-            number: 0,
-            done: Vec::new(),
-        };
-        let mut keys = 0;
-        visit_snapshot::<ExportError>(snapshot, self.genesis, &mut |group, part| {
+        let mut files = StateFiles { sink, table: rows::state_table(), number: 0, done: Vec::new() };
+        self.visit_rows(snapshot, cut, report, &mut |group, found| match found {
+            Found::Row { row, .. } => files.push(group, &row),
+            Found::End => files.end_group(group),
+        })?;
+        Ok(files.done)
+    }
+
+    /// Reads the snapshot again, and visits the rows of one shard after another.
+    pub(crate) fn visit_rows(
+        &self,
+        snapshot: &Path,
+        cut: Cut,
+        report: Report<'_>,
+        visit: Visitor<'_>,
+    ) -> Result<(), ExportError> {
+        let (mut rows, mut keys) = (Rows { cut, visit, group: GroupId::ROOT, time_ms: 0 }, 0);
+        visit_snapshot::<ExportError>(snapshot, &self.genesis, &mut |group, part| {
             match part {
                 Part::Head(head)
                     if self.heads.get(&group).is_some_and(|(seal, _)| *seal == head.block.seal) =>
                 {
-                    files.end_group(&mut cut)?;
-                    (files.group, files.time_ms) = (group, head.block.block.header.time_ms);
+                    rows.end_group()?;
+                    (rows.group, rows.time_ms) = (group, head.block.block.header.time_ms);
                 }
                 Part::Head(_) => return Err(ExportError::file(snapshot, "it changed while it was read")),
                 Part::State(chunk) => {
                     keys += chunk.entries.len();
                     for (key, entry) in chunk.entries {
-                        cut.row(group, key, entry)?.map_or(Ok(()), |row| files.push(&row))?;
+                        rows.cut.row(group, key, entry)?.map_or(Ok(()), |row| rows.push(row))?;
                     }
                     report(&format!("state: {keys} of {} keys", self.keys));
                 }
@@ -130,8 +156,7 @@ impl<'a> Surveyed<'a> {
             }
             Ok(())
         })?;
-        files.end_group(&mut cut)?;
-        Ok(files.done)
+        rows.end_group()
     }
 
     /// Verifies a block file, and derives its two tables.
@@ -205,43 +230,63 @@ impl<'a> Surveyed<'a> {
     }
 }
 
-/// Splits each shard's rows into files.
-struct StateFiles<'a> {
-    sink: Sink<'a>,
+type Visitor<'a> = &'a mut dyn FnMut(GroupId, Found) -> Result<(), ExportError>;
+
+/// Passes the cut's rows to a visitor.
+struct Rows<'a> {
+    cut: Cut,
+    visit: Visitor<'a>,
     group: GroupId,
     /// The time of the group's block, at which expired keys are left out.
     time_ms: u64,
+}
+
+impl Rows<'_> {
+    fn push(&mut self, row: Row) -> Result<(), ExportError> {
+        let time_ms = self.time_ms;
+        if row.ttl_ms(time_ms) == Some(0) {
+            Ok(())
+        } else {
+            (self.visit)(self.group, Found::Row { row, time_ms })
+        }
+    }
+
+    fn end_group(&mut self) -> Result<(), ExportError> {
+        if self.group == GroupId::ROOT {
+            return Ok(());
+        }
+        self.cut.new_rows(self.group)?.into_iter().try_for_each(|row| self.push(row))?;
+        (self.visit)(self.group, Found::End)
+    }
+}
+
+/// Splits each shard's rows into files.
+struct StateFiles<'a> {
+    sink: Sink<'a>,
     table: Table,
-    /// The number of the group's finished files.
+    /// The number of the current shard's finished files.
     number: usize,
     done: Vec<FileEntry>,
 }
 
 impl StateFiles<'_> {
-    fn push(&mut self, row: &Row) -> Result<(), ExportError> {
-        if matches!(row.value, witan_ledger::Value::Expiring { expires_at_ms, .. } if expires_at_ms <= self.time_ms)
-        {
-            return Ok(());
-        }
+    fn push(&mut self, group: GroupId, row: &Row) -> Result<(), ExportError> {
         if self.table.rows() >= FILE_ROWS || self.table.bytes() >= FILE_BYTES {
-            self.flush()?;
+            self.flush(group)?;
         }
-        rows::push_key(&mut self.table, self.group, row);
+        rows::push_key(&mut self.table, group, row);
         Ok(())
     }
 
-    fn flush(&mut self) -> Result<(), ExportError> {
-        let name = format!("state/group-{:03}-{:06}.parquet", self.group.0, self.number);
+    fn flush(&mut self, group: GroupId) -> Result<(), ExportError> {
+        let name = format!("state/group-{:03}-{:06}.parquet", group.0, self.number);
         self.done.push((self.sink)(&name, std::mem::replace(&mut self.table, rows::state_table()))?);
         self.number += 1;
         Ok(())
     }
 
-    fn end_group(&mut self, cut: &mut Cut) -> Result<(), ExportError> {
-        if self.group != GroupId::ROOT {
-            cut.new_rows(self.group)?.iter().try_for_each(|row| self.push(row))?;
-            self.flush()?;
-        }
+    fn end_group(&mut self, group: GroupId) -> Result<(), ExportError> {
+        self.flush(group)?;
         self.number = 0;
         Ok(())
     }

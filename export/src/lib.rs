@@ -6,6 +6,7 @@
 //! | File | Contents |
 //! |---|---|
 //! | `derive.rs` | that function |
+//! | `state.rs` | the same keys without the files, for a fork |
 //! | `rows.rs` | the schemas, and the row of each key, block and transaction |
 //! | `table.rs` | a table in memory, and its Parquet encoding |
 //! | `manifest.rs` | the manifest and the names of files |
@@ -20,6 +21,7 @@ mod folder;
 pub mod manifest;
 mod retired;
 mod rows;
+mod state;
 mod table;
 mod verify;
 mod write;
@@ -28,5 +30,6 @@ pub use coverage::Coverage;
 pub use error::ExportError;
 pub use folder::STAGING;
 pub use manifest::Manifest;
+pub use state::NetworkState;
 pub use verify::{verify, verify_with_coverage};
 pub use write::{Source, export};

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use witan_ledger::export::Row;
 use witan_ledger::{Receipt, TransactionOutcome, Value};
 use witan_types::contract::{address, descriptor_key};
+use witan_types::force::ForcedValue;
 use witan_types::{Account, Check, GroupId, Header, Key, Op, SealedBlock, Transaction, Wire as _, sha256};
 
 pub(crate) fn state_table() -> Table {
@@ -180,7 +181,20 @@ impl<'a> Step<'a> {
                     deposit.abs_diff(*withdraw)
                 )),
             },
+            Op::Force { key, value } => Step::forcing(key, value),
+            Op::ForceContract { contract, code, .. } => Step::installing("forceContract", contract, code),
         }
+    }
+
+    /// A list appears only by its number of items.
+    fn forcing(key: &'a Key, value: &'a ForcedValue) -> Step<'a> {
+        let (value, amount) = match value {
+            ForcedValue::Bytes(bytes) => (Some(bytes.into()), None),
+            ForcedValue::List(items) => (None, Some(items.len().to_string())),
+            ForcedValue::Counter(count) => (None, Some(count.to_string())),
+            ForcedValue::Expiring { bytes, ttl_ms } => (Some(bytes.into()), Some(ttl_ms.to_string())),
+        };
+        Step { value, amount, ..Step::on("force", key) }
     }
 
     fn installing(kind: &'static str, contract: &Account, code: &[u8]) -> Step<'a> {

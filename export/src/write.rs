@@ -113,14 +113,14 @@ pub fn export(
 }
 
 /// Verifies the snapshot of an interrupted run, or else starts over with a new one.
-fn stage_snapshot<'a>(
+fn stage_snapshot(
     folder: &Folder,
-    genesis: &'a Genesis,
+    genesis: &Genesis,
     source: &mut dyn Source,
     request: &str,
     needs_blocks: bool,
     report: Report<'_>,
-) -> Result<(Surveyed<'a>, Cut), ExportError> {
+) -> Result<(Surveyed, Cut), ExportError> {
     let snapshot = folder.staged(SNAPSHOT);
     // The next run must not resume with an unusable snapshot.
     let read = || {
@@ -143,11 +143,7 @@ fn stage_snapshot<'a>(
 }
 
 /// Whether the source's chains contain the blocks of a snapshot. Its seals stay valid when a recovery discards them.
-fn has_survived(
-    surveyed: &Surveyed<'_>,
-    folder: &Folder,
-    source: &mut dyn Source,
-) -> Result<bool, ExportError> {
+fn has_survived(surveyed: &Surveyed, folder: &Folder, source: &mut dyn Source) -> Result<bool, ExportError> {
     if source.is_immutable() {
         return Ok(true);
     }
@@ -162,7 +158,7 @@ fn has_survived(
     Ok(true)
 }
 
-fn check_progress(surveyed: &Surveyed<'_>, earlier: Option<&Manifest>) -> Result<(), ExportError> {
+fn check_progress(surveyed: &Surveyed, earlier: Option<&Manifest>) -> Result<(), ExportError> {
     let is_older = |(group, tip): &(GroupId, Option<Height>)| {
         earlier
             .iter()
@@ -207,7 +203,7 @@ struct Chains<'a> {
     out: &'a Path,
     folder: &'a Folder,
     source: &'a mut dyn Source,
-    surveyed: &'a Surveyed<'a>,
+    surveyed: &'a Surveyed,
     files: &'a mut Vec<FileEntry>,
     staged: BTreeMap<(GroupId, Height), BlockRange>,
 }

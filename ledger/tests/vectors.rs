@@ -20,6 +20,7 @@ use witan_ledger::two_phase::{Answer, Decision, Message, Refusal};
 use witan_ledger::{Entry, FailureReason, SlotMap, TransactionOutcome, Value, Version};
 use witan_types::codec::encode;
 use witan_types::contract::{CallCause, CallFailure, CallResult, Descriptor, address};
+use witan_types::force::ForcedValue;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
     Account, Action, BlockId, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, NodeId, PublicKey,
@@ -195,6 +196,18 @@ fn protocol_6_contracts() -> Vec<String> {
     ]
 }
 
+fn protocol_6_force() -> Vec<String> {
+    let force = |value| Op::Force { key: "k".into(), value };
+    let (contract, admin) = (Account(PublicKey([2; 32])), Some(Account(PublicKey([1; 32]))));
+    vec![
+        line("op-force-bytes", &force(ForcedValue::Bytes(b"a".to_vec()))),
+        line("op-force-list", &force(ForcedValue::List(vec![b"a".to_vec()]))),
+        line("op-force-counter", &force(ForcedValue::Counter(-7))),
+        line("op-force-expiring", &force(ForcedValue::Expiring { bytes: b"a".to_vec(), ttl_ms: 9 })),
+        line("op-force-contract", &Op::ForceContract { contract, code: b"code".to_vec(), admin }),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -234,6 +247,7 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         &protocol_5(),
         &protocol_6(),
         &protocol_6_contracts(),
+        &protocol_6_force(),
     ]
     .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");

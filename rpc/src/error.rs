@@ -102,7 +102,8 @@ impl Rejection {
                 "submit it again once the operators have freed disk space; `witan explain` names the nodes"
             }
             Rejection::NeedsProtocol => {
-                "run `witan chain upgrade`, after installing the newer release on each validator that lacks it"
+                "run `witan chain upgrade` once every validator has a release that supports it; start a local network \
+                 with `witan testnet up --protocol latest`"
             }
         }
     }
@@ -597,6 +598,8 @@ impl From<TransactionError> for RpcError {
             | TransactionError::NoOps
             | TransactionError::TooMany { .. }
             | TransactionError::ApproveAlone
+            | TransactionError::ForceAlone
+            | TransactionError::EmptyList
             | TransactionError::KeyLength(_) => Rejection::Malformed,
             TransactionError::ForbiddenKey(key) if key.is_reserved() => {
                 let key = write_hex(&key.0);

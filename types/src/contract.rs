@@ -4,9 +4,10 @@ mod failure;
 mod keys;
 
 pub use failure::{CallCause, CallFailure};
+pub(crate) use keys::state_owner;
 pub use keys::{
-    code_keys, data_key, descriptor_key, descriptor_key_of, event_count_key, guarded_prefixes, result_key,
-    result_owner,
+    code_keys, data_key, descriptor_key, descriptor_key_of, event_count_key, guarded_prefixes, module_owner,
+    result_key, result_owner,
 };
 
 use crate::account::Account;

@@ -55,6 +55,7 @@ pub mod committee;
 pub mod contract;
 pub mod crypto;
 pub mod envelope;
+pub mod force;
 pub mod generation;
 pub mod genesis;
 pub mod hash;

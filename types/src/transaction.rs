@@ -1,11 +1,12 @@
 //! Transactions: what clients sign.
 
 use crate::account::Account;
-use crate::action::{CONTRACTS_PROTOCOL, FIRST_PROTOCOL, LEASES_PROTOCOL};
+use crate::action::{CONTRACTS_PROTOCOL, FIRST_PROTOCOL, FORCE_PROTOCOL, LEASES_PROTOCOL};
 use crate::change::Change;
 use crate::codec::{Wire, bounded, bounded_bytes};
 use crate::contract::{self, MAX_CODE_BYTES, MAX_CONTRACT_OPS, MAX_FUEL, MAX_INPUT_BYTES, MAX_METHOD_BYTES};
 use crate::crypto::{Domain, PublicKey, Scheme, SecretKey, Signature, Signed};
+use crate::force::{self, ForcedValue};
 use crate::hash::sha256;
 use crate::ids::{ChainId, TxId};
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -255,6 +256,23 @@ pub enum Op {
         /// The amount that moves from the contract to the signer. The method must pay exactly this.
         withdraw: u128,
     },
+    /// Sets a key whoever owns it. Only the [`forcing_account`](crate::Genesis::forcing_account) of a devnet may sign it.
+    Force {
+        /// The key: neither a balance, nor a contract's descriptor or code.
+        key: Key,
+        /// Its new value.
+        value: ForcedValue,
+    },
+    /// Sets a contract's code and admin without running it, under the same condition as `Force`.
+    ForceContract {
+        /// The contract, which need not exist.
+        contract: Account,
+        /// The WebAssembly module.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
+        code: Vec<u8>,
+        /// The account that may upgrade it. Without one, the code is final.
+        admin: Option<Account>,
+    },
 }
 
 impl Op {
@@ -275,9 +293,10 @@ impl Op {
             | Op::Add { key, .. }
             | Op::PutExpiring { key, .. }
             | Op::Renew { key, .. }
-            | Op::AddBounded { key, .. } => Some(key),
+            | Op::AddBounded { key, .. }
+            | Op::Force { key, .. } => Some(key),
             Op::Get { .. } | Op::Transfer { .. } | Op::Approve { .. } => None,
-            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => None,
+            Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } | Op::ForceContract { .. } => None,
         }
     }
 }
@@ -356,6 +375,12 @@ pub enum TransactionError {
         "{0:?} is not a method name: use up to {MAX_METHOD_BYTES} letters, digits and _, not starting with _"
     )]
     MethodName(String),
+    /// A forced write beside other ops or under checks.
+    #[error("a transaction with a forced write must have no other kind of op, and no checks")]
+    ForceAlone,
+    /// A forced list without items.
+    #[error("a list needs at least one item")]
+    EmptyList,
 }
 
 impl Transaction {
@@ -405,6 +430,7 @@ impl Transaction {
             Op::Transfer { .. } | Op::Get { .. } | Op::Approve { .. } => FIRST_PROTOCOL,
             Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. } => LEASES_PROTOCOL,
             Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => CONTRACTS_PROTOCOL,
+            Op::Force { .. } | Op::ForceContract { .. } => FORCE_PROTOCOL,
         };
         let of_check = |check: &Check| match check {
             Check::Absent { .. } | Check::Exists { .. } | Check::Value { .. } => FIRST_PROTOCOL,
@@ -442,6 +468,7 @@ impl Transaction {
         if (ops > 1 || checks > 0) && self.ops.iter().any(|op| matches!(op, Op::Approve { .. })) {
             return Err(TransactionError::ApproveAlone);
         }
+        force::check_alone(self)?;
         self.checks.iter().try_for_each(check_check)?;
         self.ops.iter().try_for_each(|op| self.check_op(op))?;
         // Decoding bounds a transaction that travels alone, but not one inside a payload.
@@ -471,6 +498,8 @@ impl Transaction {
             Op::Call { method, input, .. } => {
                 contract::check_method(method).and(contract::check_input(input))
             }
+            Op::Force { key, value } => usable(key).and_then(|()| force::check_write(key, value)),
+            Op::ForceContract { code, .. } => contract::check_code(code),
         }
     }
 
@@ -508,7 +537,7 @@ fn usable(key: &Key) -> Result<(), TransactionError> {
     }
 }
 
-fn check_ttl(ttl_ms: u64) -> Result<(), TransactionError> {
+pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), TransactionError> {
     if (1..=MAX_TTL_MS).contains(&ttl_ms) { Ok(()) } else { Err(TransactionError::Ttl(ttl_ms)) }
 }
 

@@ -1,7 +1,7 @@
 //! `witan chain`: blocks, seals and the configuration.
 
 mod access;
-mod acl;
+pub(super) mod acl;
 mod changes;
 mod configuration;
 mod evidence;

@@ -5,7 +5,7 @@ mod module;
 mod project;
 mod query;
 mod send;
-mod show;
+pub(super) mod show;
 mod values;
 
 use crate::context::Context;

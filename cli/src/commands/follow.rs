@@ -3,6 +3,7 @@
 mod feed;
 mod hosts;
 mod order;
+mod positions;
 
 use crate::commands::contact::Contact;
 use crate::commands::outcome::describe_failed_call;
@@ -13,11 +14,12 @@ use crate::error::CliError;
 use feed::Feed;
 use futures::stream::{TryStreamExt as _, try_unfold};
 use hosts::Hosts;
-use order::Order;
+use positions::Positions;
 use serde::Serialize;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::num::NonZeroU64;
+use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use witan_rpc::client::Follow;
@@ -32,6 +34,8 @@ use witan_types::{Account, GroupId, Height, TxId};
 
 /// How long to wait before a node that is away is tried again.
 const PAUSE: Duration = Duration::from_millis(500);
+/// How often changed positions are written to their file.
+const SAVE_INTERVAL: Duration = Duration::from_millis(200);
 const METHOD_NOT_FOUND: i32 = -32601;
 
 /// A line for people, and the same as JSON.
@@ -48,7 +52,7 @@ pub(crate) async fn blocks(group: GroupId, from: Option<Height>, context: &Conte
         txs: None,
         encoding: None,
     };
-    follow(Some(group), &blocks, None, context, |news| {
+    up_to(None, Some(group), &blocks, context, |news| {
         let BlockNews::Block(FollowedBlock { block, .. }) = &news;
         let text = format!(
             "block {} of group {}  {}  {} transactions  by validator {}  {} ms",
@@ -67,7 +71,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
     let (tx_id, account, encoding) = (Some(IdText(id)), None, None);
     let steps = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
     let mut newest = TransactionState::Unknown;
-    follow(None, &steps, None, context, |news| {
+    up_to(None, None, &steps, context, |news| {
         if let TransactionNews::Status(status) = &news {
             newest = status.status;
         }
@@ -88,7 +92,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
 pub(crate) async fn account(account: Account, hex: bool, context: &Context) -> Result<(), CliError> {
     let (tx_id, account, encoding) = (None, Some(IdText(account)), None);
     let transactions = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
-    follow(None, &transactions, None, context, |news| transaction_line(news, hex)).await
+    up_to(None, None, &transactions, context, |news| transaction_line(news, hex)).await
 }
 
 fn transaction_line(mut news: TransactionNews, hex: bool) -> Result<Line, CliError> {
@@ -128,25 +132,36 @@ fn describe_status(status: &TxStatusView) -> String {
     text
 }
 
-/// The keys with a prefix, from now on.
+/// The keys with a prefix, from now on or from the positions in a file.
 ///
 /// # Errors
 /// If the node refuses, or is not there at the start.
 pub(crate) async fn state(
     prefix: &[u8],
+    positions: Option<&Path>,
     previous: bool,
     hex: bool,
     context: &Context,
 ) -> Result<(), CliError> {
     let prefix = format!("0x{}", hex::encode(prefix));
-    let changes = |group, since| SubscribeChanges {
+    let contact = Contact::find(context)?;
+    let positions = match positions {
+        Some(path) => {
+            let chain = contact.ask(async |node| node.genesis().await).await?.chain;
+            Some(Positions::open(path, context.chain_name(chain), prefix.clone())?)
+        }
+        None => None,
+    };
+    let start = positions.as_ref().and_then(Positions::saved).map(Since::Bookmarks);
+    let changes = |group, since: Option<Since>| SubscribeChanges {
         prefix: prefix.clone(),
         previous: previous.then_some(true),
         group,
-        since,
+        since: since.or_else(|| start.clone()),
         encoding: None,
     };
-    follow(None, &changes, Some(Order::default()), context, |mut news| {
+    let hosts = Hosts { contact, request: &changes, order: Some(RefCell::default()), positions };
+    let printing = print_until(None, None, &hosts, context, |mut news| {
         let StateNews::Change(StateChange { key, value, at, expired, previous, .. }) = &news;
         let show = |value: &Option<_>, none: &str| {
             value.as_ref().map_or(none.to_owned(), |value| text::show_value(value, hex))
@@ -156,8 +171,31 @@ pub(crate) async fn state(
             .extend(previous.as_ref().map(|previous| format!(", was {}", show(&previous.value, "(absent)"))));
         let text = format!("{} = {value}  (block {} of group {})", text::show(key, hex), at.height, at.group);
         Ok((text, written(&mut news, hex)?))
-    })
-    .await
+    });
+    match &hosts.positions {
+        Some(positions) => keep_saving(positions, printing).await,
+        None => printing.await,
+    }
+}
+
+/// Saves the positions while `printing` runs, and when it ends or SIGTERM arrives.
+async fn keep_saving(
+    positions: &Positions,
+    printing: impl Future<Output = Result<(), CliError>>,
+) -> Result<(), CliError> {
+    let mut terminated = signal(SignalKind::terminate()).map_err(CliError::failed)?;
+    let saving = async {
+        loop {
+            tokio::time::sleep(SAVE_INTERVAL).await;
+            positions.save()?;
+        }
+    };
+    let result = tokio::select! {
+        _ = terminated.recv() => Ok(()),
+        failed = saving => return failed,
+        printed = printing => printed,
+    };
+    result.and(positions.save())
 }
 
 fn written<T: Encoded + Serialize>(news: &mut T, hex: bool) -> Result<Value, CliError> {
@@ -165,19 +203,8 @@ fn written<T: Encoded + Serialize>(news: &mut T, hex: bool) -> Result<Value, Cli
     with_encoding(news, encoding)
 }
 
-/// Prints news until they end, the user has seen enough, or nobody reads what is printed. A node that goes away is tried
-/// until it is back.
-async fn follow<S: Follow>(
-    group: Option<GroupId>,
-    request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
-    order: Option<Order>,
-    context: &Context,
-    line: impl FnMut(S::News) -> Result<Line, CliError>,
-) -> Result<(), CliError> {
-    print_until(None, group, request, order, context, line).await
-}
-
-/// Like [`follow`], but ends after `limit` lines.
+/// Prints news until they end, `limit` lines are printed, the user has seen enough, or nobody reads what is printed. A node
+/// that goes away is tried until it is back.
 pub(super) async fn up_to<S: Follow>(
     limit: Option<NonZeroU64>,
     group: Option<GroupId>,
@@ -185,14 +212,14 @@ pub(super) async fn up_to<S: Follow>(
     context: &Context,
     line: impl FnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
-    print_until(limit, group, request, None, context, line).await
+    let hosts = Hosts { contact: Contact::find(context)?, request, order: None, positions: None };
+    print_until(limit, group, &hosts, context, line).await
 }
 
 async fn print_until<S: Follow>(
     limit: Option<NonZeroU64>,
     group: Option<GroupId>,
-    request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
-    order: Option<Order>,
+    hosts: &Hosts<'_, S>,
     context: &Context,
     mut line: impl FnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
@@ -200,7 +227,6 @@ async fn print_until<S: Follow>(
     let interrupted = signal(SignalKind::interrupt());
     let mut interrupted = interrupted
         .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
-    let hosts = Hosts { contact: Contact::find(context)?, request, order: order.map(RefCell::new) };
     let mut printed = 0;
     let print = |news| {
         let (text, json) = line(news)?;
@@ -209,7 +235,7 @@ async fn print_until<S: Follow>(
     };
     tokio::select! {
         _ = interrupted.recv() => Ok(()),
-        result = print_all(&hosts, group, context, print) => result,
+        result = print_all(hosts, group, context, print) => result,
     }
 }
 
@@ -220,7 +246,7 @@ async fn print_all<S: Follow>(
     context: &Context,
     mut print: impl FnMut(S::News) -> Result<bool, CliError>,
 ) -> Result<(), CliError> {
-    let (output, failed) = (context.output, |error| hosts.contact.failed(error));
+    let (output, failed) = (context.output, |error| hosts.failed(error));
     let (error, from) = match Feed::open(hosts, group, None).await {
         Ok(mut feed) => loop {
             let goes_on = match feed.next(output).await {

@@ -228,12 +228,37 @@ pub(super) async fn upgrade(
     let node = nodes.best(context).await?;
     if node.view.protocol < needed {
         let protocol = common_protocol(&node.view).max(needed);
-        let plan = Plan::new(&node, &[], Action::Upgrade { protocol }, false)?;
         context.output.note(&format!("Upgrading the network to protocol version {protocol} first."));
-        let options = Options { timeout, ..Options::default() };
-        complete(nodes, approve(nodes, &node, plan, &options, context).await?, &options, context).await?;
+        raise((nodes, &node), protocol, timeout, context).await?;
     }
     Ok(())
+}
+
+/// Raises a local network to exactly this protocol version unless it has it, and returns the version that it then runs.
+///
+/// # Errors
+/// As [`run`].
+pub(super) async fn require_version(
+    nodes: &Nodes,
+    protocol: u32,
+    context: &Context,
+) -> Result<u32, CliError> {
+    let node = nodes.best(context).await?;
+    if node.view.protocol < protocol {
+        raise((nodes, &node), protocol, DEFAULT_TIMEOUT, context).await?;
+    }
+    Ok(node.view.protocol.max(protocol))
+}
+
+async fn raise(
+    (nodes, node): (&Nodes, &Node),
+    protocol: u32,
+    timeout: Duration,
+    context: &Context,
+) -> Result<(), CliError> {
+    let plan = Plan::new(node, &[], Action::Upgrade { protocol }, false)?;
+    let options = Options { timeout, ..Options::default() };
+    complete(nodes, approve(nodes, node, plan, &options, context).await?, &options, context).await.map(drop)
 }
 
 /// Raises a local network's protocol version if a transaction needs that. Other networks reject the transaction.

@@ -21,7 +21,7 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
     (&["testnet"], &["rpc-ca"]),
-    (&["testnet keys", "testnet logs", "testnet run"], &["rpc-token"]),
+    (&["testnet keys", "testnet logs", "testnet run", "testnet saved"], &["rpc-token"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
     (&["tx watch", "tx list"], SUBMITTING),
     (&["tx status"], &["from", "check", "expires", "dry-run"]),
@@ -38,7 +38,8 @@ const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["sta
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
-const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 6] = [
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 7] = [
+    ("testnet up", "temporary", &["dir"]),
     ("chain recover", "all", &["group"]),
     ("import", "dry-run", &["rpc", "rpc-ca", "rpc-token"]),
     ("verify", "genesis", &["dir", "name"]),

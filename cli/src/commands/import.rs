@@ -137,7 +137,7 @@ async fn load(
     let genesis = pool.genesis().await.map_err(failed)?;
     let first_block = pool.first_block().await.map_err(failed)?;
     let binding = Binding {
-        chain: format!("{} {first_block}", genesis.chain),
+        chain: format!("{} {first_block}", context.chain_name(genesis.chain)),
         file: input.fingerprint().map_err(|error| args.file_error(&error))?,
         signer: signer.to_string(),
     };

@@ -36,6 +36,7 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod status;
 mod submitting;
+mod suggest;
 pub(crate) mod testnet;
 mod text;
 mod token;
@@ -92,10 +93,10 @@ and sign the results, so that clients can verify them offline.";
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d            Start four validators on this machine
-  witan tx put greeting hello    Write a key
-  witan state get greeting       Read it back
-  witan testnet down             Stop the network
+  witan testnet up -d --protocol latest    Start four validators on this machine
+  witan tx put greeting hello              Write a key
+  witan state get greeting                 Read it back
+  witan testnet down                       Stop the network
 
 Commands use the local network unless --rpc or WITAN_RPC names a node, such as http://127.0.0.1:27001 or
 https://node.example/witan/. A --name or --dir on the command line overrides WITAN_RPC.
@@ -114,7 +115,9 @@ impl Cli {
     /// If it is wrong, or asks for help.
     pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
         let command = Cli::command();
-        let matches = without_empty_variables(help::arrange(command.clone())).try_get_matches_from(words)?;
+        let matches = without_empty_variables(help::arrange(command.clone()))
+            .try_get_matches_from(words)
+            .map_err(|error| suggest::commands(&command, error))?;
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");

@@ -40,10 +40,16 @@ pub(crate) fn find_public(text: &str, option: &str, context: &Context) -> Result
 /// The account of an address, or of a development account or key file; `option` is what stands before it on the command
 /// line.
 pub(crate) fn find_account(text: &str, option: &str, context: &Context) -> Result<Account, CliError> {
-    if text.starts_with("witan1") {
-        return text.parse().map_err(|error| CliError::Usage(format!("{error}")));
+    match text.parse() {
+        Ok(account) => Ok(account),
+        Err(_) if account_index(text).is_some() || Path::new(text).exists() => {
+            find_public(text, option, context).map(Account)
+        }
+        Err(error) if text.starts_with("witan1") => Err(CliError::Usage(format!("{error}"))),
+        Err(_) => Err(CliError::Usage(format!(
+            "{option}{text:?} is neither an address (witan1...), a development account's index nor a key file"
+        ))),
     }
-    Ok(Account(find_public(text, option, context)?))
 }
 
 fn account_index(text: &str) -> Option<usize> {
@@ -54,7 +60,11 @@ fn access() -> Result<Access, CliError> {
     Access::from_environment().map_err(CliError::failed)
 }
 
-fn development_account(index: usize, option: &str, context: &Context) -> Result<SecretKey, CliError> {
+pub(super) fn development_account(
+    index: usize,
+    option: &str,
+    context: &Context,
+) -> Result<SecretKey, CliError> {
     let network = context.network().map_err(|error| {
         CliError::failed(format!(
             "{error}; {option}{index} refers to a development account of a local network: without one, pass a key file"

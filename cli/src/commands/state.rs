@@ -24,7 +24,7 @@ Example:
   witan state get greeting --strict    See every earlier commit, even on a lagging node
   witan state get greeting --prove --out proof.json && witan verify proof.json --genesis genesis.json
   witan state slot '{user1}' --prove --json | witan verify -
-  witan state scan --prefix user/ --limit 20
+  witan state scan user/ --limit 20
   witan state watch user/
   witan state history greeting
   witan state account witan1...";
@@ -78,15 +78,24 @@ enum What {
     },
     /// List keys and values: shard by shard or, with --consistent, in one order
     #[command(
-        after_help = "Example:\n  witan state scan --prefix user/ --limit 20\n  witan state scan --prefix user/ --consistent"
+        after_help = "Example:\n  witan state scan user/ --limit 20\n  witan state scan --prefix user/ --consistent"
     )]
     Scan(scan::Args),
     /// Print changes to keys until Ctrl-C; with --json, one document per line
-    #[command(after_help = "Example:\n  witan state watch user/")]
+    #[command(
+        after_help = "Example:\n  witan state watch user/\n  witan state watch user/ --positions watch.json\n\n\
+        With --positions, a later run continues after the last printed change. After a crash it may repeat the last few."
+    )]
     Watch {
         /// Watch only keys with this prefix
-        #[arg(default_value = "", conflicts_with = "at")]
+        #[arg(default_value = "", hide_default_value = true, conflicts_with = "at")]
         prefix: String,
+        /// The same, as a flag
+        #[arg(long = "prefix", value_name = "PREFIX", conflicts_with_all = ["prefix", "at"])]
+        prefix_flag: Option<String>,
+        /// Resume from the positions in this file if it exists, and keep it up to date
+        #[arg(long, value_name = "FILE")]
+        positions: Option<PathBuf>,
         /// Also print what each key held before
         #[arg(long)]
         previous: bool,
@@ -120,9 +129,10 @@ pub(super) fn parse_at(text: &str) -> Result<At, String> {
 /// # Errors
 /// If the node has no answer.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    if let What::Watch { prefix, previous } = &args.what {
-        let prefix = text::bytes(prefix, args.hex).map_err(CliError::Usage)?;
-        return follow::state(&prefix, *previous, args.hex, context).await;
+    if let What::Watch { prefix, prefix_flag, positions, previous } = &args.what {
+        let prefix =
+            text::bytes(prefix_flag.as_ref().unwrap_or(prefix), args.hex).map_err(CliError::Usage)?;
+        return follow::state(&prefix, positions.as_deref(), *previous, args.hex, context).await;
     }
     let contact = Contact::find(context)?;
     let client = contact.node();

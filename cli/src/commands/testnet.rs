@@ -3,12 +3,15 @@
 mod access;
 mod check;
 mod fault;
+mod fork;
 mod live;
 mod load;
 mod logs;
 mod nodes;
 mod report;
 mod run;
+mod saved;
+mod temporary;
 mod up;
 mod watch;
 
@@ -23,10 +26,10 @@ use witan_testnet::local::{Network, command, shell_quoted};
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d            Start four validators in the background
-  witan testnet status           Show their status
-  eval \"$(witan testnet env)\"    Set WITAN_RPC and other variables in this shell
-  witan testnet down             Stop the nodes and keep their data";
+  witan testnet up -d --protocol latest    Start four validators in the background
+  witan testnet status                     Show their status
+  eval \"$(witan testnet env)\"              Set WITAN_RPC and other variables in this shell
+  witan testnet down                       Stop the nodes and keep their data";
 
 /// How long a started node may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -46,6 +49,28 @@ enum What {
     /// Stop all nodes, keeping their keys and data
     #[command(after_help = "Example:\n  witan testnet down")]
     Down,
+    /// Save the state of all nodes under a label
+    #[command(after_help = saved::SAVE_EXAMPLE)]
+    Save {
+        /// Name of the state: letters, digits, - and _
+        label: String,
+        /// Replace a state with this label
+        #[arg(long)]
+        force: bool,
+    },
+    /// Return all nodes to a saved state
+    #[command(after_help = saved::REVERT_EXAMPLE)]
+    Revert {
+        /// Name of the state
+        label: String,
+    },
+    /// List the saved states, or delete one
+    #[command(after_help = "Example:\n  witan testnet saved\n  witan testnet saved --delete seeded")]
+    Saved {
+        /// Delete the state with this label
+        #[arg(long, value_name = "LABEL")]
+        delete: Option<String>,
+    },
     /// Show the status of each node
     #[command(after_help = "Example:\n  witan testnet status --watch")]
     Status {
@@ -117,12 +142,16 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         context.refuse_rpc()?;
     }
     // Also before nodes stop, because afterwards no quorum may be left to ask.
-    if !matches!(args.what, What::Keys | What::Logs(_) | What::Run(_) | What::Start(_)) {
+    let is_temporary = matches!(&args.what, What::Up(up) if up.temporary);
+    if !is_temporary && !matches!(args.what, What::Keys | What::Logs(_) | What::Run(_) | What::Start(_)) {
         context.refresh_members().await;
     }
     match args.what {
         What::Up(args) => up::run(args, context).await,
         What::Down => down(context).await,
+        What::Save { label, force } => saved::save(&label, force, context).await,
+        What::Revert { label } => saved::revert(&label, context).await,
+        What::Saved { delete } => saved::list(delete.as_deref(), context),
         What::Status { watch: true } => watch::run(context).await,
         What::Status { watch: false } => status(context).await,
         What::Load(args) => load::run(args, context).await,
@@ -241,6 +270,9 @@ enum Change {
 /// Starts, stops or restarts nodes, and waits until they answer.
 async fn change(names: &[String], context: &Context, change: Change) -> Result<(), CliError> {
     let mut network: Network = context.network()?;
+    if !matches!(change, Change::Stop) {
+        network.require_complete()?;
+    }
     // A wrong name is told before anything is done.
     for name in names {
         network.node(name)?;

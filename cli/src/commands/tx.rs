@@ -7,7 +7,9 @@ pub(super) mod draft;
 mod dry_run;
 mod estimate;
 mod file;
+mod force;
 mod listing;
+mod value;
 
 use crate::commands::contact::Contact;
 use crate::commands::document::write_document;
@@ -25,14 +27,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 use witan_proofs::epochs_of;
 use witan_rpc::{TransactionResult, TransactionState, TxStatusView, Wait};
-use witan_types::{Account, Check, Key, Op, Transaction, TxId};
+use witan_types::{Check, Key, Op, Transaction, TxId};
 
 const EXAMPLE: &str = "\
 Example:
   witan tx put greeting hello
   witan tx put greeting hi --check greeting=value:hello    Compare and set
   witan tx add hits 1 --wait applied                       Wait until the change is visible in every group
-  witan tx transfer --to witan1... --amount 5 --from 1
+  witan tx transfer --from 1 --to 2 --amount 5
   witan tx transfer --to witan1... --amount 5 --dry-run    Preview the result without submitting
   witan tx send --file ops.json
   witan tx approve --set idleIntervalMs=2000
@@ -70,14 +72,14 @@ pub(crate) struct Args {
 enum What {
     /// Set a key to a value
     #[command(
-        after_help = "Example:\n  witan tx put greeting hello\n  witan tx put workers/a alive --ttl 30s"
+        after_help = "Example:\n  witan tx put greeting hello\n  witan tx put workers/a alive --ttl 30s\n  \
+            gzip < config.json | witan tx put config --value-file -"
     )]
     Put {
         /// Key to set
         key: String,
-        /// Value to store
-        #[arg(allow_negative_numbers = true)]
-        value: String,
+        #[command(flatten)]
+        value: value::Source,
         /// Delete the key after this time, unless it is renewed
         #[arg(long, value_parser = text::duration, value_name = "TIME")]
         ttl: Option<Duration>,
@@ -108,7 +110,11 @@ enum What {
     #[command(after_help = delete_prefix::EXAMPLE)]
     DeletePrefix {
         /// Prefix of the keys to delete
-        prefix: String,
+        #[arg(required = true, conflicts_with = "prefix_flag")]
+        prefix: Option<String>,
+        /// The same, as a flag
+        #[arg(long = "prefix", value_name = "PREFIX")]
+        prefix_flag: Option<String>,
     },
     /// Add to a counter
     #[command(
@@ -132,16 +138,15 @@ enum What {
     Append {
         /// Key of the list
         key: String,
-        /// Item to append
-        #[arg(allow_negative_numbers = true)]
-        value: String,
+        #[command(flatten)]
+        value: value::Source,
     },
     /// Transfer funds to another account
     #[command(after_help = "Example:\n  witan tx transfer --to witan1... --amount 5 --from 1")]
     Transfer {
-        /// Address of the recipient
+        /// Recipient: an address, development account index or key file
         #[arg(long, value_name = "ACCOUNT")]
-        to: Account,
+        to: String,
         /// Amount to transfer
         #[arg(long)]
         amount: u128,
@@ -155,6 +160,9 @@ enum What {
         #[arg(long)]
         file: PathBuf,
     },
+    /// On a local network, set any owner's key or a contract's admin
+    #[command(after_help = force::EXAMPLE)]
+    Force(force::Args),
     /// Approve a configuration change as an operator
     #[command(after_help = "Example:\n  witan tx approve --set idleIntervalMs=2000\n\n\
         The change takes effect once the threshold number of operators have approved it.")]
@@ -271,7 +279,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if let What::Watch { id, account } = &args.what {
         return watch(*id, account.as_deref(), args.options.hex, context).await;
     }
-    if let What::DeletePrefix { prefix } = &args.what {
+    if let What::DeletePrefix { prefix, prefix_flag } = &args.what {
+        let prefix = prefix_flag.as_deref().or(prefix.as_deref()).unwrap_or_default();
         return delete_prefix::run(prefix, &args.options, context).await;
     }
     if let What::List(listing) = &args.what {
@@ -283,9 +292,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn sign_and_submit(args: &Args, context: &Context) -> Result<(), CliError> {
     let mut draft = Draft::new(&args.options, context).await?;
     if let What::Approve(wanted) = &args.what {
-        draft.change = Some(wanted.change(draft.contact.node()).await?);
+        draft.change = Some(wanted.change(draft.contact.node(), context).await?);
     }
-    draft.open_withdrawals = args.fill(&mut draft.transaction)?;
+    draft.open_withdrawals = args.fill(&mut draft.transaction, context)?;
+    if let What::Force(force) = &args.what {
+        draft.transaction.ops.push(force.op(&draft.contact, args.options.hex, context).await?);
+    }
     draft.send(&args.options, NO_SUMMARY, context).await
 }
 
@@ -306,51 +318,55 @@ async fn watch(
 }
 
 impl Options {
-    pub(super) fn checks(&self) -> Result<Vec<Check>, CliError> {
-        self.check.iter().map(|argument| check::parse(argument, self.hex).map_err(CliError::Usage)).collect()
+    pub(super) fn checks(&self, context: &Context) -> Result<Vec<Check>, CliError> {
+        let parse = |argument: &String| {
+            check::parse(&check::with_address(argument, context)?, self.hex).map_err(CliError::Usage)
+        };
+        self.check.iter().map(parse).collect()
     }
 }
 
 impl Args {
     /// Writes ops and checks into a transaction, and returns the indexes of the calls without a withdrawal.
-    fn fill(&self, transaction: &mut Transaction) -> Result<Vec<usize>, CliError> {
+    fn fill(&self, transaction: &mut Transaction, context: &Context) -> Result<Vec<usize>, CliError> {
         let (hex, mut open_withdrawals) = (self.options.hex, Vec::new());
         if let What::Send { file } = &self.what {
             (*transaction, open_withdrawals) =
                 file::read(file, transaction, hex).map_err(CliError::failed)?;
         } else {
-            transaction.ops = self.what.ops(hex).map_err(CliError::Usage)?;
+            transaction.ops = self.what.ops(hex, context)?;
         }
-        transaction.checks.extend(self.options.checks()?);
+        transaction.checks.extend(self.options.checks(context)?);
         Ok(open_withdrawals)
     }
 }
 
 impl What {
-    fn ops(&self, hex: bool) -> Result<Vec<Op>, String> {
-        let key = |text: &String| text::bytes(text, hex).map(Key);
+    fn ops(&self, hex: bool, context: &Context) -> Result<Vec<Op>, CliError> {
+        let key = |text: &String| text::bytes(text, hex).map(Key).map_err(CliError::Usage);
         let millis = |ttl: &Duration| ttl.as_millis().try_into().unwrap_or(u64::MAX);
         Ok(match self {
-            What::Put { key: name, value, ttl: Some(ttl) } => vec![Op::PutExpiring {
-                key: key(name)?,
-                value: text::bytes(value, hex)?,
-                ttl_ms: millis(ttl),
-            }],
+            What::Put { key: name, value, ttl: Some(ttl) } => {
+                vec![Op::PutExpiring { key: key(name)?, value: value.read(hex)?, ttl_ms: millis(ttl) }]
+            }
             What::Renew { key: name, ttl } => vec![Op::Renew { key: key(name)?, ttl_ms: millis(ttl) }],
             What::Put { key: name, value, ttl: None } => {
-                vec![Op::Put { key: key(name)?, value: text::bytes(value, hex)? }]
+                vec![Op::Put { key: key(name)?, value: value.read(hex)? }]
             }
             What::Append { key: name, value } => {
-                vec![Op::Append { key: key(name)?, item: text::bytes(value, hex)? }]
+                vec![Op::Append { key: key(name)?, item: value.read(hex)? }]
             }
             What::Get { keys } => {
-                keys.iter().map(|name| Ok(Op::Get { key: key(name)? })).collect::<Result<_, String>>()?
+                keys.iter().map(|name| Ok(Op::Get { key: key(name)? })).collect::<Result<_, CliError>>()?
             }
             What::Delete { key: name } => vec![Op::Delete { key: key(name)? }],
             What::Add { key: name, delta, min, max } => vec![Op::add_within(key(name)?, *delta, *min, *max)],
-            What::Transfer { to, amount } => vec![Op::Transfer { to: *to, amount: *amount }],
+            What::Transfer { to, amount } => {
+                vec![Op::Transfer { to: find_account(to, "--to ", context)?, amount: *amount }]
+            }
             What::Send { .. }
             | What::DeletePrefix { .. }
+            | What::Force(_)
             | What::Approve(_)
             | What::List(_)
             | What::Status { .. }

@@ -5,6 +5,7 @@
 mod page;
 mod pattern;
 mod rust_contracts;
+mod settings;
 mod step;
 mod syntax;
 mod terminal;

@@ -51,6 +51,11 @@ impl Size {
                 let bytes = ENTRY_BYTES + value.len() + expiry;
                 Size { encoded: self.encoded.max(bytes), memory: self.memory.max(bytes) }
             }
+            Op::Force { value, .. } => {
+                let forced =
+                    Size::of(Some(&Entry { value: Value::forced(value, 0), version: Version::default() }));
+                Size { encoded: self.encoded.max(forced.encoded), memory: self.memory.max(forced.memory) }
+            }
             Op::Append { item, .. } => {
                 let bytes = Value::item_size(item);
                 let encoded = self.encoded.max(ENTRY_BYTES).saturating_add(bytes);
@@ -213,7 +218,10 @@ impl EntrySizes {
 /// The key whose entry an op may enlarge.
 pub(super) fn written_key(op: &Op) -> Option<&Key> {
     match op {
-        Op::Put { key, .. } | Op::PutExpiring { key, .. } | Op::Append { key, .. } => Some(key),
+        Op::Put { key, .. }
+        | Op::PutExpiring { key, .. }
+        | Op::Append { key, .. }
+        | Op::Force { key, .. } => Some(key),
         _ => None,
     }
 }
@@ -230,7 +238,7 @@ pub(super) fn loaded_keys(transaction: &Transaction) -> impl Iterator<Item = &Ke
         Check::Balance { .. } => None,
     });
     checked.chain(transaction.ops.iter().filter_map(|op| match op {
-        Op::Put { .. } | Op::PutExpiring { .. } => None,
+        Op::Put { .. } | Op::PutExpiring { .. } | Op::Force { .. } => None,
         Op::Get { key } => Some(key),
         _ => op.written_key(),
     }))

@@ -171,7 +171,8 @@ fn execute_transactions(
         // Voters do not see the transactions of named batches.
         let is_premature = (!state.epochs().has(Rule::Leases)
             && Rule::Leases.applies_in(transaction.protocol()))
-            || (!state.epochs().has(Rule::Contracts) && transaction.has_contract_ops());
+            || (!state.epochs().has(Rule::Contracts) && transaction.has_contract_ops())
+            || (!state.epochs().has(Rule::Force) && transaction.is_forced());
         if transaction.expires_at_ms < block.now_ms
             || is_premature
             || is_pending
@@ -205,7 +206,8 @@ pub(super) fn execute_transaction(
         // Only a faulty former owner of its first key fails to pass on its ID.
         return block.skip(id);
     } else {
-        match state.access().check(transaction, block.now_ms, 0, state.epochs().protocol()).and(budget) {
+        let access = state.access().check(transaction, block.now_ms, 0, state.epochs().protocol());
+        match state.group().check_force(transaction).and(access).and(budget) {
             Err(_) if block.is_full() => block.defer(id, Stopped::Full),
             Err(reason) => state.runner(block).end(transaction, id, TransactionOutcome::Failed { reason }),
             Ok(()) => {

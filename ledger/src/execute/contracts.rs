@@ -4,15 +4,14 @@ pub(crate) mod dry_run;
 
 use super::fuel::{Demand, Fuel};
 use super::overlay::Overlay;
-use crate::model::effects::Effect;
+use crate::model::effects::{Effect, module_writes};
 use crate::model::faults::{Planted, PlantedFault};
 use crate::model::value::{Entry, Value};
 use std::sync::Arc;
 use witan_types::contract::{
-    ABI_VERSION, CallCause, CallFailure, CallResult, Descriptor, MAX_CODE_BYTES, code_keys, data_key,
-    descriptor_key, event_count_key,
+    CallCause, CallFailure, CallResult, Descriptor, MAX_CODE_BYTES, code_keys, data_key, descriptor_key,
+    event_count_key,
 };
-use witan_types::transaction::MAX_VALUE_BYTES;
 use witan_types::{Account, Hash, Key, Op, Transaction, Wire as _, sha256};
 use witan_wasm::{self as wasm, CodeCache, Completion, Invocation, Program, Storage, Trap, load_fuel};
 
@@ -169,12 +168,9 @@ impl<'a> Contracts<'a, '_> {
         admin: Option<Account>,
         writes: &mut Writes,
     ) -> Result<Arc<Program>, CallCause> {
-        let (code_hash, code_bytes) = (sha256(&[code]), u32::try_from(code.len()).unwrap_or(u32::MAX));
+        let code_hash = sha256(&[code]);
         let program = self.cache.load(code_hash, || code.to_vec()).map_err(|_| CallCause::InvalidCode)?;
-        let descriptor = Descriptor { abi: ABI_VERSION, code_hash, code_bytes, admin };
-        writes.push((descriptor_key(contract), Some(descriptor.encode())));
-        let mut chunks = code.chunks(MAX_VALUE_BYTES);
-        writes.extend(code_keys(contract).map(|key| (key, chunks.next().map(<[u8]>::to_vec))));
+        writes.extend(module_writes(contract, code, code_hash, admin));
         Ok(program)
     }
 

@@ -1,13 +1,15 @@
 //! A block's uncommitted writes, layered over the state before it.
 
 use super::{KeyWrite, StateView};
+use crate::model::effects::module_writes;
 use crate::model::transaction::payments;
 use crate::model::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::ops::RangeInclusive;
+use witan_types::contract::descriptor_key;
 use witan_types::transaction::MAX_VALUE_BYTES;
-use witan_types::{Account, Key, Op, Transaction};
+use witan_types::{Account, Key, Op, Transaction, sha256};
 
 /// A key as the block sees it.
 #[derive(Debug)]
@@ -152,6 +154,18 @@ impl<'a> Overlay<'a> {
             }
             Op::Renew { key, ttl_ms } => {
                 version_of(key).map_or(Ok(()), |_| self.renew(key, now_ms.saturating_add(*ttl_ms)))
+            }
+            Op::Force { key, value } => {
+                if let Some(version) = version_of(key) {
+                    self.put(key, Value::forced(value, now_ms), version);
+                }
+                Ok(())
+            }
+            Op::ForceContract { contract, code, admin } => {
+                if let Some(version) = version_of(&descriptor_key(contract)) {
+                    self.write_bytes(&module_writes(contract, code, sha256(&[code]), *admin), version);
+                }
+                Ok(())
             }
             Op::Get { .. } => Ok(()),
             // Only the root group executes it, and not here.

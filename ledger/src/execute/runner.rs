@@ -23,6 +23,7 @@ use crate::tables::routes::Routes;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use witan_types::contract::{CallFailure, descriptor_key_of};
+use witan_types::force::ForcedValue;
 use witan_types::{Key, Op, Transaction, TxId};
 
 /// The reason for which a transaction stops early.
@@ -212,11 +213,19 @@ impl Runner<'_, '_> {
     ) -> Result<(Vec<Read>, Effects), Stop> {
         // Voters check the form, so only a faulty quorum gets a malformed transaction this far.
         transaction.check_form().map_err(|_| FailureReason::ForbiddenKey)?;
+        // Forced writes are never prepared, so no other shard can vouch for one, and no read has to complete one.
+        if !matches!(part, Part::Whole) && transaction.is_forced() {
+            return Err(Stop::Failed(FailureReason::ForbiddenKey));
+        }
         if self.failing_check(transaction, part).is_some() {
             return Err(Stop::Failed(FailureReason::CheckFailed));
         }
         let expiring = transaction.ops.iter().filter_map(|op| match op {
-            Op::PutExpiring { key, .. } if part.contains(self.ownership, key) => Some(key),
+            Op::PutExpiring { key, .. } | Op::Force { key, value: ForcedValue::Expiring { .. } }
+                if part.contains(self.ownership, key) =>
+            {
+                Some(key)
+            }
             _ => None,
         });
         if !self.expiries.has_room(expiring, self.access.write_rules(), self.epochs.protocol()) {

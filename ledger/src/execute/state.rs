@@ -58,7 +58,15 @@ impl GroupState {
         let Parameters { prepare_timeout_ms, max_tx_lifetime_ms, .. } = genesis.parameters;
         let (chain, slots, planted) = (genesis.chain(), SlotMap::first(genesis), Planted::default());
         GroupState {
-            group: Group { chain, id, scheme, remember_ms: prepare_timeout_ms, max_tx_lifetime_ms, planted },
+            group: Group {
+                chain,
+                id,
+                scheme,
+                remember_ms: prepare_timeout_ms,
+                max_tx_lifetime_ms,
+                forcing_account: genesis.forcing_account(),
+                planted,
+            },
             ownership: Ownership::new(id, slots.clone()),
             routes: Routes::new(slots),
             moves: Moves::default(),

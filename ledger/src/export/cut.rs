@@ -21,6 +21,7 @@ use crate::tree::{SlotMarker, SlotState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use witan_types::transaction::MAX_TTL_MS;
 use witan_types::{GroupId, Key, Transaction, TxId, Wire as _};
 
 /// The reason that the states of some groups do not form a cut.
@@ -222,6 +223,17 @@ pub struct Row {
     pub version: Option<Version>,
 }
 
+/// The time from which a TTL counts in a part that its shard has yet to apply. It is later than any block.
+const UNSTARTED_MS: u64 = u64::MAX - MAX_TTL_MS;
+
+impl Row {
+    /// The lifetime that an expiring key has left at the time of its shard's block, in milliseconds; 0 if it has expired.
+    pub fn ttl_ms(&self, time_ms: u64) -> Option<u64> {
+        let Value::Expiring { expires_at_ms, .. } = self.value else { return None };
+        Some(expires_at_ms.saturating_sub(if expires_at_ms > UNSTARTED_MS { UNSTARTED_MS } else { time_ms }))
+    }
+}
+
 /// A second pass over the same states, which turns their entries into rows.
 #[derive(Debug)]
 pub struct Cut {
@@ -280,7 +292,7 @@ fn complete(key: Key, entry: Option<Entry>, parts: &[Arc<PreparedPart>]) -> Resu
     let mut overlay = Overlay::new(&before);
     for part in parts {
         // A TTL starts in a later block, so it has not ended in this cut.
-        let applied = part.apply(&mut overlay, (&key, Version::default()), u64::MAX);
+        let applied = part.apply(&mut overlay, (&key, Version::default()), UNSTARTED_MS);
         applied.map_err(|_| CutError::Part(key.clone()))?;
     }
     Ok(match overlay.into_changes().pop() {

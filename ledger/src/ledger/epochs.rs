@@ -94,6 +94,7 @@ impl<S: Store> Ledger<S> {
         now_ms: u64,
         pending: impl FnOnce() -> usize,
     ) -> Result<(), FailureReason> {
+        self.state.group().check_force(transaction)?;
         let access = self.state.access();
         // Even a failed upgrade in a block locks out releases of version 1.
         let is_first_upgrade = !self.state.epochs().has(Rule::Epochs)

@@ -2,8 +2,9 @@
 
 use super::value::MAX_RECORD_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_types::contract::CallResult;
-use witan_types::{Key, Wire};
+use witan_types::contract::{ABI_VERSION, CallResult, Descriptor, code_keys, descriptor_key};
+use witan_types::transaction::MAX_VALUE_BYTES;
+use witan_types::{Account, Hash, Key, Wire};
 
 /// The writes and result of one deploy, upgrade or call, without its payments.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -33,4 +34,18 @@ impl Effects {
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
         self.writes().map(|(key, _)| key)
     }
+}
+
+/// The writes that give a contract this module, whose hash is `code_hash`, and this admin.
+pub(crate) fn module_writes(
+    contract: &Account,
+    code: &[u8],
+    code_hash: Hash,
+    admin: Option<Account>,
+) -> Vec<(Key, Option<Vec<u8>>)> {
+    let code_bytes = u32::try_from(code.len()).unwrap_or(u32::MAX);
+    let descriptor = Descriptor { abi: ABI_VERSION, code_hash, code_bytes, admin };
+    let mut chunks = code.chunks(MAX_VALUE_BYTES);
+    let code = code_keys(contract).map(|key| (key, chunks.next().map(<[u8]>::to_vec)));
+    [(descriptor_key(contract), Some(descriptor.encode()))].into_iter().chain(code).collect()
 }

@@ -79,6 +79,8 @@ pub enum PlantedFault {
     RestartLosesEffects,
     /// A read without locks ignores the writes of prepared contract ops.
     ReadsIgnoreEffects,
+    /// A network that is no devnet accepts forced writes.
+    ForceOutsideDevnet,
 }
 
 /// The enabled mutant, if any. Without the feature `planted-faults` it is empty, and its checks compile away.

@@ -5,8 +5,8 @@
 //! [`Action::protocol`](witan_types::Action::protocol).
 
 use witan_types::action::{
-    ACTIONS_PROTOCOL, BUDGET_PROTOCOL, CONTRACTS_PROTOCOL, FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL,
-    LEASES_PROTOCOL, MOVES_PROTOCOL,
+    ACTIONS_PROTOCOL, BUDGET_PROTOCOL, CONTRACTS_PROTOCOL, FAILOVER_PROTOCOL, FORCE_PROTOCOL,
+    GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL,
 };
 
 /// A rule that older protocol versions lack.
@@ -32,6 +32,8 @@ pub(crate) enum Rule {
     ExpiryReserves,
     /// Transactions may deploy, upgrade and call contracts.
     Contracts,
+    /// A devnet's first account may force writes.
+    Force,
 }
 
 impl Rule {
@@ -45,6 +47,7 @@ impl Rule {
             Rule::Generations => GENERATIONS_PROTOCOL,
             Rule::OpenBudget | Rule::MeteredReads | Rule::ExpiryReserves => BUDGET_PROTOCOL,
             Rule::Contracts => CONTRACTS_PROTOCOL,
+            Rule::Force => FORCE_PROTOCOL,
         }
     }
 

@@ -40,7 +40,9 @@ pub fn keys(transaction: &Transaction) -> impl Iterator<Item = Cow<'_, Key>> {
         | Op::Add { key, .. }
         | Op::PutExpiring { key, .. }
         | Op::Renew { key, .. }
-        | Op::AddBounded { key, .. } => Some(Cow::Borrowed(key)),
+        | Op::AddBounded { key, .. }
+        | Op::Force { key, .. } => Some(Cow::Borrowed(key)),
+        Op::ForceContract { contract, .. } => Some(Cow::Owned(descriptor_key(contract))),
         Op::Transfer { to, .. } => Some(Cow::Owned(Key::balance_of(to))),
         Op::Approve { .. } => None,
     });

@@ -7,6 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
 use witan_types::codec::{bounded, bounded_bytes, encode_onto};
 use witan_types::contract::CallFailure;
+use witan_types::force::ForcedValue;
 use witan_types::genesis::MAX_GROUPS;
 use witan_types::transaction::{MAX_OPS, MAX_VALUE_BYTES};
 use witan_types::{Account, GroupId, Hash, Height, Key, Op, Transaction, TxId, Wire, sha256, sha256_each};
@@ -57,6 +58,18 @@ pub enum Value {
 }
 
 impl Value {
+    /// The value that a forced write stores at block time `now_ms`.
+    pub(crate) fn forced(value: &ForcedValue, now_ms: u64) -> Value {
+        match value.clone() {
+            ForcedValue::Bytes(bytes) => Value::Bytes(bytes),
+            ForcedValue::List(items) => Value::List(items),
+            ForcedValue::Counter(count) => Value::Counter(count),
+            ForcedValue::Expiring { bytes, ttl_ms } => {
+                Value::Expiring { bytes, expires_at_ms: now_ms.saturating_add(ttl_ms) }
+            }
+        }
+    }
+
     /// Bytes of its encoding: [`MAX_VALUE_BYTES`] bounds those of a list.
     pub(crate) fn size(&self) -> usize {
         let length = size_of::<u32>();
@@ -400,7 +413,7 @@ impl Parties {
     pub fn of(transaction: &Transaction) -> Parties {
         let signer = transaction.signer;
         let paid = transaction.ops.iter().filter_map(|op| match op {
-            Op::Transfer { to, .. } => Some(*to),
+            Op::Transfer { to, .. } | Op::ForceContract { contract: to, .. } => Some(*to),
             _ => op.contract(&signer),
         });
         Parties { signer, recipients: paid.filter(|to| *to != signer).collect() }

@@ -216,6 +216,14 @@ impl Writer {
         self.send_until(checks, ops, Wait::Committed, self.default_expiry_ms()).await
     }
 
+    /// Like [`Writer::send`], but waits until every shard has applied its part.
+    ///
+    /// # Errors
+    /// As [`Writer::send`].
+    pub async fn send_applied(&self, checks: Vec<Check>, ops: Vec<Op>) -> Result<TxStatusView, WriteError> {
+        self.send_until(checks, ops, Wait::Applied, self.default_expiry_ms()).await
+    }
+
     pub(super) fn default_expiry_ms(&self) -> u64 {
         unix_ms().saturating_add(millis(self.lifetime))
     }
@@ -321,8 +329,7 @@ impl Writer {
             });
             for batch in page.items.chunks(MAX_OPS) {
                 let ops = batch.iter().map(|item| Op::Delete { key: Key(item.key.to_vec()) });
-                self.send_until(checks.to_vec(), ops.collect(), Wait::Applied, self.default_expiry_ms())
-                    .await?;
+                self.send_applied(checks.to_vec(), ops.collect()).await?;
                 deleted += batch.len();
                 progress(deleted);
             }

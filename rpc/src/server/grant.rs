@@ -122,6 +122,9 @@ impl Grant {
             Op::Approve { .. } => {
                 require(self.prefixes.is_none(), || "an approval needs a token without prefixes".into())
             }
+            Op::Force { .. } | Op::ForceContract { .. } => {
+                require(self.prefixes.is_none(), || "a forced write needs a token without prefixes".into())
+            }
             Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
                 self.require_contract_op(transaction, op)
             }

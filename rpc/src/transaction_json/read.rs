@@ -9,8 +9,9 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use std::fmt::Display;
 use std::str::FromStr;
+use witan_types::force::{ForcedValue, MAX_FORCED_ITEMS};
 use witan_types::transaction::{MAX_CHECKS, MAX_OPS};
-use witan_types::{Check, Key, Op, Signature, SignedTransaction, Transaction, TxId};
+use witan_types::{Account, Check, Key, Op, Signature, SignedTransaction, Transaction, TxId};
 
 pub(super) type Result<T> = std::result::Result<T, TransactionJsonError>;
 
@@ -100,7 +101,7 @@ fn read_check(object: &Object<'_>) -> Result<Check> {
 
 fn read_op(object: &Object<'_>) -> Result<Op> {
     let kinds = "\"put\", \"delete\", \"append\", \"add\", \"transfer\", \"get\", \"renew\", \"approve\", \
-                 \"deploy\", \"upgrade\" or \"call\"";
+                 \"deploy\", \"upgrade\", \"call\", \"force\" or \"forceContract\"";
     match object.text("op", kinds)? {
         "put" => {
             object.only(&["op", "key", "value", "ttlMs"])?;
@@ -152,24 +153,44 @@ fn read_op(object: &Object<'_>) -> Result<Op> {
                 withdraw: amount("withdraw")?,
             })
         }
+        "force" => Ok(Op::Force { value: read_forced(object)?, key: object.key()? }),
+        "forceContract" => {
+            object.only(&["op", "contract", "code", "admin"])?;
+            let (contract, code) = (object.parsed("contract", CONTRACT)?, object.code()?);
+            Ok(Op::ForceContract { contract, code, admin: object.admin(true)? })
+        }
         _ => Err(object.wrong("op", kinds)),
     }
 }
 
 fn read_new_code(object: &Object<'_>, is_deploy: bool) -> Result<Op> {
     object.only(&["op", if is_deploy { "salt" } else { "contract" }, "code", "admin", "input", "fuel"])?;
-    let expected = "a WebAssembly module as 0x hex, whatever the encoding";
-    let code = read_hex(object.text("code", expected)?).map_err(|_| object.wrong("code", expected))?;
-    // A forgotten admin must not make the code final.
-    if !is_deploy && !object.has("admin") {
-        return Err(object.wrong("admin", "the admin after the upgrade, or null to make the code final"));
-    }
-    let admin =
-        object.is_set("admin").then(|| object.parsed("admin", "an account, witan1...")).transpose()?;
+    let (code, admin) = (object.code()?, object.admin(!is_deploy)?);
     let (input, fuel) = (object.input()?, object.number("fuel", FUEL)?);
     Ok(match is_deploy {
         true => Op::Deploy { salt: object.number("salt", SALT)?, code, admin, input, fuel },
         false => Op::Upgrade { contract: object.parsed("contract", CONTRACT)?, code, admin, input, fuel },
+    })
+}
+
+fn read_forced(object: &Object<'_>) -> Result<ForcedValue> {
+    if object.has("count") {
+        object.only(&["op", "key", "count"])?;
+        return object.number("count", COUNT).map(ForcedValue::Counter);
+    }
+    if object.has("items") {
+        object.only(&["op", "key", "items"])?;
+        let read = |item: &Value| item.as_str().and_then(|text| object.encoding.read(text).ok());
+        let items: Option<_> = object.array("items", MAX_FORCED_ITEMS)?.iter().map(read).collect();
+        return items
+            .map(ForcedValue::List)
+            .ok_or_else(|| object.wrong("items", "strings in the transaction's encoding"));
+    }
+    object.only(&["op", "key", "value", "ttlMs"])?;
+    let bytes = object.bytes("value")?;
+    Ok(match object.optional_number("ttlMs", TTL)? {
+        Some(ttl_ms) => ForcedValue::Expiring { bytes, ttl_ms },
+        None => ForcedValue::Bytes(bytes),
     })
 }
 
@@ -247,6 +268,19 @@ impl<'a> Object<'a> {
             Encoding::Base64 => "base64",
         };
         self.encoding.read(self.text(field, expected)?).map_err(|_| self.wrong(field, expected))
+    }
+
+    fn code(&self) -> Result<Vec<u8>> {
+        let expected = "a WebAssembly module as 0x hex, whatever the encoding";
+        read_hex(self.text("code", expected)?).map_err(|_| self.wrong("code", expected))
+    }
+
+    /// An op that `replaces` an admin must name one, or null: a forgotten field must not make the code final.
+    fn admin(&self, replaces: bool) -> Result<Option<Account>> {
+        if replaces && !self.has("admin") {
+            return Err(self.wrong("admin", "the admin after the upgrade, or null to make the code final"));
+        }
+        self.is_set("admin").then(|| self.parsed("admin", "an account, witan1...")).transpose()
     }
 
     fn input(&self) -> Result<Vec<u8>> {

@@ -232,6 +232,34 @@ pub enum TransactionOp {
         #[serde(skip_serializing_if = "Option::is_none")]
         withdraw: Option<Decimal>,
     },
+    /// Sets a key whoever owns it, to one of `value`, `items` and `count`. Only the first genesis account of a devnet may
+    /// sign it, in a transaction of forced writes to one shard.
+    Force {
+        /// The key: neither a balance, nor a contract's descriptor or code.
+        key: Blob,
+        /// Bytes.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        value: Option<Blob>,
+        /// The lifetime of `value` in milliseconds of block time. Default: unlimited.
+        #[serde(rename = "ttlMs", skip_serializing_if = "Option::is_none")]
+        ttl_ms: Option<u64>,
+        /// A list, oldest item first.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        items: Option<Vec<Blob>>,
+        /// A counter.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        count: Option<SignedDecimal>,
+    },
+    /// Sets a contract's code and admin without running it, under the same conditions as `force`.
+    #[serde(rename = "forceContract")]
+    ForceContract {
+        /// The contract, which need not exist.
+        contract: Account,
+        /// The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding.
+        code: Hex,
+        /// The admin. Null makes the code final.
+        admin: Option<Account>,
+    },
 }
 
 /// Shows variants with the same `op` as one, whose later fields are optional. They are separate here only because a

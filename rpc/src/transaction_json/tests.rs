@@ -71,6 +71,19 @@ fn op() -> impl Strategy<Value = Op> {
                 withdraw
             }
         ),
+        (key(), forced_value()).prop_map(|(key, value)| Op::Force { key, value }),
+        (account(), value(), proptest::option::of(account()))
+            .prop_map(|(contract, code, admin)| Op::ForceContract { contract, code, admin }),
+    ]
+}
+
+fn forced_value() -> impl Strategy<Value = witan_types::force::ForcedValue> {
+    use witan_types::force::ForcedValue;
+    prop_oneof![
+        value().prop_map(ForcedValue::Bytes),
+        proptest::collection::vec(value(), 1..4).prop_map(ForcedValue::List),
+        any::<i128>().prop_map(ForcedValue::Counter),
+        (value(), 1..1_u64 << 38).prop_map(|(bytes, ttl_ms)| ForcedValue::Expiring { bytes, ttl_ms }),
     ]
 }
 

@@ -3,6 +3,7 @@
 use super::change::write_change;
 use crate::encoding::{Encoding, write_hex};
 use serde_json::{Map, Value, json};
+use witan_types::force::ForcedValue;
 use witan_types::{Account, Check, Op, SignedTransaction, Transaction};
 
 /// The JSON form of a signed transaction: that of [`unsigned_to_json`], and `signature`.
@@ -16,7 +17,9 @@ pub fn signed_to_json(signed: &SignedTransaction, encoding: Encoding) -> Map<Str
 /// its own `encoding` says so, which readers obey.
 pub fn unsigned_to_json(transaction: &Transaction, encoding: Encoding) -> Map<String, Value> {
     let checked = transaction.checks.iter().flat_map(bytes_of_check);
-    let written = encoding.for_all(checked.chain(transaction.ops.iter().flat_map(bytes_of_op)).flatten());
+    let named = checked.chain(transaction.ops.iter().flat_map(bytes_of_op)).flatten();
+    let written =
+        encoding.for_all(named.chain(transaction.ops.iter().flat_map(items_of_op).map(Vec::as_slice)));
     let checks: Vec<Value> = transaction.checks.iter().map(|check| write_check(check, written)).collect();
     let ops: Vec<Value> = transaction.ops.iter().map(|op| write_op(op, written)).collect();
     let mut json = Map::from_iter([
@@ -49,17 +52,25 @@ fn bytes_of_check(check: &Check) -> [Option<&[u8]>; 2] {
 /// The key and the value that an op names.
 fn bytes_of_op(op: &Op) -> [Option<&[u8]>; 2] {
     match op {
-        Op::Put { key, value } | Op::PutExpiring { key, value, .. } | Op::Append { key, item: value } => {
+        Op::Put { key, value }
+        | Op::PutExpiring { key, value, .. }
+        | Op::Append { key, item: value }
+        | Op::Force { key, value: ForcedValue::Bytes(value) | ForcedValue::Expiring { bytes: value, .. } } => {
             [Some(&key.0), Some(value)]
         }
         Op::Delete { key }
         | Op::Add { key, .. }
         | Op::AddBounded { key, .. }
         | Op::Renew { key, .. }
+        | Op::Force { key, .. }
         | Op::Get { key } => [Some(&key.0), None],
-        Op::Transfer { .. } | Op::Approve { .. } => [None, None],
+        Op::Transfer { .. } | Op::Approve { .. } | Op::ForceContract { .. } => [None, None],
         Op::Deploy { input, .. } | Op::Upgrade { input, .. } | Op::Call { input, .. } => [None, Some(input)],
     }
+}
+
+fn items_of_op(op: &Op) -> &[Vec<u8>] {
+    if let Op::Force { value: ForcedValue::List(items), .. } = op { items } else { &[] }
 }
 
 fn write_check(check: &Check, encoding: Encoding) -> Value {
@@ -117,6 +128,25 @@ fn write_op(op: &Op, encoding: Encoding) -> Value {
             "op": "call", "contract": contract.to_string(), "method": method, "input": write(input), "fuel": fuel,
             "deposit": deposit.to_string(), "withdraw": withdraw.to_string(),
         }),
+        Op::Force { key, value } => write_forced(&write(&key.0), value, encoding),
+        Op::ForceContract { contract, code, admin } => json!({
+            "op": "forceContract", "contract": contract.to_string(), "code": write_hex(code),
+            "admin": admin.map(|admin| admin.to_string()),
+        }),
+    }
+}
+
+fn write_forced(key: &str, value: &ForcedValue, encoding: Encoding) -> Value {
+    match value {
+        ForcedValue::Bytes(bytes) => json!({"op": "force", "key": key, "value": encoding.write(bytes)}),
+        ForcedValue::List(items) => {
+            let items: Vec<String> = items.iter().map(|item| encoding.write(item)).collect();
+            json!({"op": "force", "key": key, "items": items})
+        }
+        ForcedValue::Counter(count) => json!({"op": "force", "key": key, "count": count.to_string()}),
+        ForcedValue::Expiring { bytes, ttl_ms } => {
+            json!({"op": "force", "key": key, "value": encoding.write(bytes), "ttlMs": ttl_ms})
+        }
     }
 }
 

@@ -79,7 +79,9 @@ impl Position {
         self.index == u32::MAX
     }
 
-    pub(crate) fn ended(self) -> Position {
+    /// The end of this position's shard, once it has retired.
+    #[must_use]
+    pub fn ended(self) -> Position {
         Position { index: u32::MAX, ..self }
     }
 }

@@ -39,8 +39,12 @@ fn the_typescript_client_is_made_from_this_document() {
 #[test]
 fn the_reference_names_what_each_answer_holds() {
     let text = markdown::reference(&openrpc::document());
-    assert!(text.contains("### `state_get`"));
-    assert!(text.contains("| `blockId` | BlockId | The block. |"), "an answer's fields, flattened ones too");
+    assert!(text.contains("### `state_get`") && text.contains("[`state_get`](#state_get)"));
+    assert!(text.contains("`op`: `put`, `ttlMs` (optional): number"));
+    assert!(
+        text.contains("| `blockId` | [BlockId](#blockid) | The block. |"),
+        "an answer's fields, flattened ones too"
+    );
 }
 
 #[test]
@@ -50,7 +54,7 @@ fn a_schema_reads_as_a_few_words() {
     assert_eq!(words(json!({"enum": ["a", "b"]})), "`a`, `b`");
     assert_eq!(
         words(json!({"type": "array", "items": {"$ref": "#/components/schemas/TxId"}})),
-        "list of TxId"
+        "list of [TxId](#txid)"
     );
     assert_eq!(words(json!({"anyOf": [{"type": "string"}, {"type": "null"}]})), "string or null");
 }

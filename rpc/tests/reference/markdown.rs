@@ -1,6 +1,7 @@
 //! An OpenRPC document as Markdown.
 
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// What stands before the methods.
@@ -12,12 +13,29 @@ const TAIL: &str = include_str!("tail.md");
 pub(crate) fn reference(document: &Value) -> String {
     let schemas = &document["components"]["schemas"];
     let mut page = format!("{HEAD}\n## Methods\n\n");
+    index(&mut page, &document["methods"]);
     for described in items(&document["methods"]) {
         method(&mut page, described, schemas);
     }
     errors(&mut page, &document["components"]["errors"]);
     types(&mut page, schemas);
     page
+}
+
+/// A link to every method, by namespace.
+fn index(page: &mut String, methods: &Value) {
+    let mut namespaces: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for name in items(methods).map(|described| text(described, "name")) {
+        let link = format!("[`{name}`](#{})", name.to_lowercase().replace('.', ""));
+        namespaces.entry(name.split(['_', '.']).next().unwrap()).or_default().push(link);
+    }
+    page.push_str(
+        "[Errors](#errors) and [types](#types) follow the methods.\n\n| namespace | methods |\n|---|---|\n",
+    );
+    for (namespace, links) in namespaces {
+        writeln!(page, "| {namespace} | {} |", links.join(", ")).unwrap();
+    }
+    page.push('\n');
 }
 
 fn items(value: &Value) -> impl Iterator<Item = &Value> {
@@ -36,7 +54,8 @@ fn cell(text: &str) -> String {
 /// What a schema allows, in a few words.
 pub(crate) fn kind(schema: &Value) -> String {
     if let Some(path) = schema["$ref"].as_str() {
-        return path.rsplit('/').next().unwrap_or_default().to_owned();
+        let name = path.rsplit('/').next().unwrap_or_default();
+        return format!("[{name}](#{})", name.to_lowercase());
     }
     if let Some(constant) = schema.get("const") {
         return format!("`{}`", constant.as_str().map_or_else(|| constant.to_string(), str::to_owned));
@@ -159,7 +178,10 @@ fn choices(page: &mut String, schema: &Value) {
         let about = text(option, "description").replace('\n', " ");
         let shape = match option["properties"].as_object() {
             Some(properties) => {
-                let field = |(name, property): (&String, &Value)| format!("`{name}`: {}", kind(property));
+                let field = |(name, property): (&String, &Value)| {
+                    let is_required = items(&option["required"]).any(|required| required == name);
+                    format!("`{name}`{}: {}", if is_required { "" } else { " (optional)" }, kind(property))
+                };
                 properties.iter().map(field).collect::<Vec<_>>().join(", ")
             }
             None => kind(option),

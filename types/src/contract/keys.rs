@@ -45,6 +45,25 @@ pub fn result_owner(key: &[u8]) -> Option<Account> {
     str::from_utf8(key.strip_prefix(RESULT)?.strip_prefix(b"{")?.strip_suffix(b"}")?).ok()?.parse().ok()
 }
 
+/// The contract in a key of this kind, if its address is in canonical form, and the rest of the key.
+fn split<'a>(kind: &[u8], key: &'a Key) -> Option<(Account, &'a [u8])> {
+    let tagged = key.0.strip_prefix(kind)?.strip_prefix(b"{")?;
+    let (address, rest) = tagged.split_at_checked(tagged.iter().position(|byte| *byte == b'}')?)?;
+    let contract: Account = str::from_utf8(address).ok()?.parse().ok()?;
+    (contract.to_string().as_bytes() == address).then_some((contract, rest.get(1..)?))
+}
+
+/// The contract to whose descriptor or code a key belongs.
+pub fn module_owner(key: &Key) -> Option<Account> {
+    split(DESCRIPTOR, key).or_else(|| split(CODE, key)).map(|(contract, _)| contract)
+}
+
+/// The contract to whose storage or event count a key belongs.
+pub(crate) fn state_owner(key: &Key) -> Option<Account> {
+    let data = split(DATA, key).filter(|(_, rest)| rest.starts_with(b"/"));
+    data.or_else(|| split(EVENTS, key).filter(|(_, rest)| rest.is_empty())).map(|(contract, _)| contract)
+}
+
 /// The descriptor that guards a key of a contract's code, storage or event count.
 pub fn descriptor_key_of(key: &Key) -> Option<Key> {
     let rest = GUARDED.iter().find_map(|kind| key.0.strip_prefix(*kind))?;

@@ -3,6 +3,7 @@
 use crate::samples;
 use proptest::collection::vec;
 use proptest::prelude::*;
+use witan_types::force::ForcedValue;
 use witan_types::genesis::{Operators, Parameters};
 use witan_types::{
     Account, Batch, Block, BlockId, ChainId, Change, ChangeKind, Check, Contents, Envelope, Epoch, GroupId,
@@ -87,6 +88,18 @@ fn op() -> impl Strategy<Value = Op> {
                 withdraw
             }
         ),
+        (key(), forced_value()).prop_map(|(key, value)| Op::Force { key, value }),
+        (account(), bytes(), proptest::option::of(account()))
+            .prop_map(|(contract, code, admin)| Op::ForceContract { contract, code, admin }),
+    ]
+}
+
+fn forced_value() -> impl Strategy<Value = ForcedValue> {
+    prop_oneof![
+        bytes().prop_map(ForcedValue::Bytes),
+        vec(bytes(), 1..4).prop_map(ForcedValue::List),
+        any::<i128>().prop_map(ForcedValue::Counter),
+        (bytes(), 1..1_u64 << 38).prop_map(|(bytes, ttl_ms)| ForcedValue::Expiring { bytes, ttl_ms }),
     ]
 }
 

@@ -39,7 +39,28 @@ pub(super) enum What {
 #[derive(clap::Args, Debug)]
 pub(super) struct Target {
     /// Key prefix; an empty one covers all keys
+    #[arg(required = true, conflicts_with = "prefix_flag")]
+    prefix: Option<String>,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Grant {
+    /// Key prefix; an empty one covers all keys
     prefix: String,
+    /// Address, key file or index of a development account
+    #[arg(required = true, conflicts_with = "prefix_flag")]
+    account: Option<String>,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+#[derive(clap::Args, Debug)]
+struct Flags {
+    /// The prefix as a flag, instead of the first argument
+    #[arg(long = "prefix", value_name = "PREFIX")]
+    prefix_flag: Option<String>,
     /// Read the prefix as hex
     #[arg(long)]
     hex: bool,
@@ -47,45 +68,43 @@ pub(super) struct Target {
     options: Options,
 }
 
-#[derive(clap::Args, Debug)]
-pub(super) struct Grant {
-    #[command(flatten)]
-    target: Target,
-    /// Address, key file or index of a development account
-    account: String,
-}
-
 pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
     let allowed = matches!(what, What::Grant(_));
     let listed = Nodes::find(context)?.best(context).await?.client.write_rules().await.map_err(failed)?;
-    let (target, account) = match what {
+    let (arguments, Flags { prefix_flag, hex, options }) = match what {
         What::List => return show(listed, context),
-        What::Grant(grant) | What::Revoke(grant) => (grant.target, Some(grant.account)),
-        What::Open(target) => (target, None),
+        What::Grant(it) | What::Revoke(it) => ([Some(it.prefix), it.account], it.flags),
+        What::Open(it) => ([it.prefix, None], it.flags),
     };
-    let prefix = text::bytes(&target.prefix, target.hex).map_err(CliError::Usage)?;
+    // With --prefix, the first argument is the account.
+    let mut words = prefix_flag.into_iter().chain(arguments.into_iter().flatten());
+    let (typed, account) = (words.next().unwrap_or_default(), words.next());
+    let prefix = text::bytes(&typed, hex).map_err(CliError::Usage)?;
     let action = match account {
         Some(account) => {
             Action::AllowWriter { prefix, account: find_account(&account, "account ", context)?, allowed }
         }
         None => Action::OpenPrefix { prefix },
     };
-    let rule = |view: &WriteRuleView| WriteRule {
-        prefix: view.prefix.to_vec(),
-        writers: view.writers.iter().map(|writer| writer.0).collect(),
-    };
-    let before = WriteRules(listed.items.iter().map(rule).collect());
+    let before = rules_of(&listed);
     let after = before.after(&action).map_err(CliError::failed)?;
     context.output.warn_all(&overlaps(&after, &action));
     // A mistyped revocation must not look like a success.
     if after == before && !allowed {
         let list = context.command("chain acl list");
         return Err(CliError::failed(format!(
-            "there is nothing to remove for the prefix {:?}: see `{list}`",
-            target.prefix
+            "there is nothing to remove for the prefix {typed:?}: see `{list}`"
         )));
     }
-    governance::run(&target.options, context, |_| Ok(action)).await
+    governance::run(&options, context, |_| Ok(action)).await
+}
+
+pub(in crate::commands) fn rules_of(listed: &WriteRuleList) -> WriteRules {
+    let rule = |view: &WriteRuleView| WriteRule {
+        prefix: view.prefix.to_vec(),
+        writers: view.writers.iter().map(|writer| writer.0).collect(),
+    };
+    WriteRules(listed.items.iter().map(rule).collect())
 }
 
 fn is_wider(wide: &[u8], narrow: &[u8]) -> bool {

@@ -133,7 +133,7 @@ impl Common {
         op: Op,
         context: &Context,
     ) -> Result<(), CliError> {
-        (draft.transaction.checks, draft.transaction.ops) = (self.options.checks()?, vec![op]);
+        (draft.transaction.checks, draft.transaction.ops) = (self.options.checks(context)?, vec![op]);
         let summary = |result: Option<&TransactionResult>| self.summarize(contract, result, context);
         draft.send(&self.options, &summary, context).await
     }

@@ -46,7 +46,11 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     Ok(())
 }
 
-pub(super) async fn find(contact: &Contact, address: Account, at: At) -> Result<ContractView, CliError> {
+pub(in crate::commands) async fn find(
+    contact: &Contact,
+    address: Account,
+    at: At,
+) -> Result<ContractView, CliError> {
     contact.answer(async |node| node.contract(address, at).await).await.map_err(|error| match error {
         ClientError::Rpc(RpcError::NotFound { .. }) => CliError::failed(format!(
             "{error}; use the address that `witan contract deploy` printed on this network"
@@ -56,6 +60,14 @@ pub(super) async fn find(contact: &Contact, address: Account, at: At) -> Result<
 }
 
 async fn load(contact: &Contact, view: &ContractView, at: At) -> Result<Program, CliError> {
+    Program::compile(&read_code(contact, view, at).await?).map_err(CliError::failed)
+}
+
+pub(in crate::commands) async fn read_code(
+    contact: &Contact,
+    view: &ContractView,
+    at: At,
+) -> Result<Vec<u8>, CliError> {
     let mut code = Vec::new();
     for key in code_keys(&view.contract) {
         let part = contact.ask(async |node| node.state(&key.0, at, false).await).await?;
@@ -66,5 +78,5 @@ async fn load(contact: &Contact, view: &ContractView, at: At) -> Result<Program,
     if sha256(&[&code]) != view.code_hash {
         return Err(CliError::failed("the code differs from its hash, as during an upgrade; try again"));
     }
-    Program::compile(&code).map_err(CliError::failed)
+    Ok(code)
 }

@@ -14,6 +14,8 @@ use witan_types::{GroupId, Height};
 
 /// The delay before an event that waits for another shard is tried again, and before a change of hosts.
 const HOLD: Duration = Duration::from_millis(100);
+/// How often the positions follow blocks without events, so that pruning does not overtake them.
+const IDLE: Duration = Duration::from_secs(5);
 
 pub(super) struct Feed<'a, S: Follow> {
     hosts: &'a Hosts<'a, S>,
@@ -34,6 +36,7 @@ impl<'a, S: Follow> Feed<'a, S> {
         since: Option<Since>,
     ) -> Result<Feed<'a, S>, ClientError> {
         let (node, following) = hosts.subscribe(group, since).await?;
+        hosts.positions.iter().for_each(|it| it.begin(following.bookmarks()));
         let ordered = group.filter(|group| *group != GroupId::ROOT).zip(hosts.order.as_ref());
         Ok(Feed { hosts, group, node, following, ordered, held: None, cleared: 0 })
     }
@@ -73,6 +76,7 @@ impl<'a, S: Follow> Feed<'a, S> {
     async fn try_next(&mut self) -> Result<Option<S::News>, ClientError> {
         while let Some((group, order)) = self.ordered {
             let Some(event) = self.held.as_ref().and_then(S::position) else {
+                self.note_printed();
                 match timeout(PAUSE, self.following.next()).await {
                     Ok(Ok(Some(event))) => self.held = Some(event),
                     Ok(end) => return end,
@@ -86,7 +90,18 @@ impl<'a, S: Follow> Feed<'a, S> {
             }
             sleep(HOLD).await;
         }
+        while self.hosts.positions.is_some() {
+            self.note_printed();
+            if let Ok(next) = timeout(IDLE, self.following.next()).await {
+                return next;
+            }
+        }
         self.following.next().await
+    }
+
+    /// Call it only while no event is held: the caller asks for the next one after it has printed the last.
+    fn note_printed(&self) {
+        self.hosts.positions.iter().for_each(|it| it.advance(self.bookmarks()));
     }
 
     async fn report_progress(&mut self, group: GroupId, order: &RefCell<Order>) -> Result<(), ClientError> {

@@ -2,12 +2,14 @@
 
 use super::feed::Feed;
 use super::order::Order;
+use super::positions::Positions;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
 use crate::commands::contact::Contact;
+use crate::error::CliError;
 use futures::stream::{self, Stream, StreamExt as _};
 use std::cell::RefCell;
 use witan_rpc::client::{Follow, Following};
-use witan_rpc::{Bookmark, Client, ClientError, RpcError, ShardState, Since};
+use witan_rpc::{Bookmark, Client, ClientError, Position, RpcError, ShardState, Since};
 use witan_types::GroupId;
 use witan_types::genesis::MAX_GROUP_IDS;
 
@@ -17,9 +19,20 @@ pub(super) struct Hosts<'a, S> {
     pub(super) request: &'a dyn Fn(Option<GroupId>, Option<Since>) -> S,
     /// Present if events must keep their order across slot moves.
     pub(super) order: Option<RefCell<Order>>,
+    /// Present if a later run is to resume after the printed events.
+    pub(super) positions: Option<Positions>,
 }
 
 impl<'a, S: Follow> Hosts<'a, S> {
+    pub(super) fn failed(&self, error: ClientError) -> CliError {
+        let is_lost = matches!(error.rpc(), Some(RpcError::Pruned { .. } | RpcError::Abandoned { .. }));
+        let error = self.contact.failed(error);
+        match self.positions.as_ref().filter(|_| is_lost) {
+            Some(positions) => CliError::failed(format!("{error}\n{}", positions.advice())),
+            None => error,
+        }
+    }
+
     /// Whether other nodes may have what this error misses.
     pub(super) fn is_elsewhere(&self, error: &ClientError) -> bool {
         self.contact.has_others() && matches!(error.rpc(), Some(RpcError::NotHosted { .. }))
@@ -64,6 +77,8 @@ impl<'a, S: Follow> Hosts<'a, S> {
                     opened.push(Ok(Feed::open(self, Some(group), None).await?));
                 } else {
                     retired.push(group);
+                    let end = Position { group, height: 0, index: 0 }.ended();
+                    self.positions.iter().for_each(|it| it.begin(vec![end.into()]));
                 }
             }
             later.retain(|group| *group >= first_new);

@@ -70,7 +70,7 @@ struct New {
     /// Name of the network
     #[arg(value_name = "NAME")]
     network: String,
-    /// Consensus engine of every group: hotstuff, pbft or raft (needs --permissioned)
+    /// Consensus engine of every group: hotstuff, pbft, or with --permissioned raft, paxos or primary-backup
     #[arg(long, short, default_value = "hotstuff")]
     engine: EngineKind,
     /// Number of shards, besides the root group

@@ -3,13 +3,15 @@
 
 use super::groups::{Group, Groups, Step};
 use super::journal::{Basis, Journal, Note, Progress, Sent};
-use super::records::{Line, Rejection};
+use super::records::{Line, Record, Rejection};
+use crate::commands::text;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;
 use witan_ledger::FailureReason;
+use witan_ledger::configuration::WriteRules;
 use witan_rpc::Bookmark;
-use witan_types::{Account, ChainId, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
+use witan_types::{Account, ChainId, Key, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
 
 /// The most transactions under way.
 pub(crate) const MAX_IN_FLIGHT: usize = 128;
@@ -44,6 +46,8 @@ pub(crate) enum Answer {
     Refused(String),
     /// No transaction signed like this will do: wrong chain or signature.
     Hopeless(String),
+    /// The signer is not listed, or has no grant for one of its keys.
+    NotPermitted(String),
 }
 
 /// What became of a transaction.
@@ -66,6 +70,8 @@ pub(crate) trait Network {
     async fn fates(&mut self, ids: &[TxId]) -> Result<Vec<Fate>, String>;
     /// The positions after the outcomes of the last call of `fates`. `None` if a recovery has abandoned one of `known`.
     async fn positions(&mut self, known: &[Bookmark]) -> Result<Option<Vec<Bookmark>>, String>;
+    /// The protected prefixes, or none if no node lists them.
+    async fn write_rules(&mut self) -> WriteRules;
     /// Unix milliseconds.
     fn now_ms(&self) -> u64;
     /// Lets time pass.
@@ -276,6 +282,12 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
                 Ok(answers) => {
                     self.silent_since_ms = None;
                     for (id, answer) in batch.iter().zip(answers) {
+                        if let Answer::NotPermitted(why) = &answer
+                            && let Some(record) = self.first_forbidden(&network.write_rules().await)
+                        {
+                            let key = text::show_line(&record.key, false);
+                            return Err(format!("line {}, key {key}: {why}", record.line));
+                        }
                         self.answered(*id, answer, network.now_ms())?;
                     }
                 }
@@ -283,6 +295,13 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
             }
         }
         Ok(())
+    }
+
+    /// The earliest record in flight that the signer may not write.
+    fn first_forbidden(&self, rules: &WriteRules) -> Option<&Record> {
+        let signer = Account(self.signing.key.public());
+        let records = self.in_flight.values().flat_map(|flight| &flight.group.records);
+        records.filter(|it| !rules.permits(&signer, &Key(it.key.clone()))).min_by_key(|it| it.id)
     }
 
     /// How many of `ids` fit one submission; at least one.
@@ -312,7 +331,7 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
             }
             Answer::Expired => self.sign_again(id, now_ms),
             Answer::Refused(reason) => self.refused(id, &reason),
-            Answer::Hopeless(why) => Err(why),
+            Answer::Hopeless(why) | Answer::NotPermitted(why) => Err(why),
         }
     }
 

@@ -1,12 +1,14 @@
 //! The import's connection to a network, with failover between its nodes.
 
 use super::pipeline::{Answer, Fate, Network};
+use crate::commands::chain::acl;
 use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use witan_ledger::configuration::WriteRules;
 use witan_rpc::methods::CheckPositions;
 use witan_rpc::{
     At, Bookmark, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
@@ -126,6 +128,10 @@ impl Network for Pool {
         }
     }
 
+    async fn write_rules(&mut self) -> WriteRules {
+        self.client().write_rules().await.map(|listed| acl::rules_of(&listed)).unwrap_or_default()
+    }
+
     fn now_ms(&self) -> u64 {
         witan_testnet::unix_ms()
     }
@@ -188,10 +194,10 @@ fn refusal(error: ClientError) -> Answer {
             Rejection::ExpiryTooFar | Rejection::QuotaExceeded | Rejection::LowDisk => {
                 Answer::Later(NOT_READY_MS)
             }
-            Rejection::BadSignature
-            | Rejection::WrongChain
-            | Rejection::NotPermitted
-            | Rejection::NeedsProtocol => Answer::Hopeless(text),
+            Rejection::NotPermitted => Answer::NotPermitted(text),
+            Rejection::BadSignature | Rejection::WrongChain | Rejection::NeedsProtocol => {
+                Answer::Hopeless(text)
+            }
         },
         ClientError::Rpc(RpcError::Unauthorized | RpcError::Forbidden { .. }) => Answer::Hopeless(text),
         ClientError::Rpc(_)

@@ -15,7 +15,10 @@ const PAGE: u32 = 500;
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
     /// List only keys with this prefix
-    #[arg(long, default_value = "")]
+    #[arg(value_name = "PREFIX", conflicts_with = "prefix")]
+    prefix_argument: Option<String>,
+    /// The same, as a flag
+    #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
     /// Maximum number of keys to list
     #[arg(long, default_value_t = 100)]
@@ -45,7 +48,8 @@ pub(super) async fn show(
     if args.consistent && at.is_some() {
         return Err(CliError::Usage("a consistent scan chooses its own blocks: omit --at".into()));
     }
-    let prefix = text::bytes(&args.prefix, hex).map_err(CliError::Usage)?;
+    let prefix =
+        text::bytes(args.prefix_argument.as_ref().unwrap_or(&args.prefix), hex).map_err(CliError::Usage)?;
     let range = ScanRange { end: after_prefix(&prefix), start: prefix };
     let found = read(contact, &range, args, at.unwrap_or_default()).await?;
     warn_if_out_of_touch(found.page.out_of_touch, context);

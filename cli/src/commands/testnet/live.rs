@@ -12,9 +12,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Rewrites one line with height, pace and leader, for ever. Without a terminal there is no line to rewrite.
 pub(super) async fn line(network: &Network, context: &Context) {
     let mut pace = Pace { height: None, at: Instant::now() };
+    let mut network = network.clone();
     loop {
         if context.output.is_live() {
-            let text = pace.look(network).await;
+            // Other commands restart nodes. Without the file, the last description still serves.
+            network.refresh().ok();
+            let text = pace.look(&network).await;
             context.output.text_without_end(&format!("\r\x1b[2K{text}"));
         }
         tokio::time::sleep(INTERVAL).await;

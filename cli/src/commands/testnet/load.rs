@@ -107,7 +107,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     access::require(&whole.nodes, Need::ReadAndSubmit, context).await?;
     let output = context.output;
     output.note(&format!(
-        "{} tx/s for {:.0} s to {}, {}% cross-shard, seed {}",
+        "{} tx/s for {:.0} s to {}, aiming at {}% cross-shard, seed {}",
         plan.per_second,
         plan.window.as_secs_f64(),
         whole.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(" "),

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 use witan_rpc::GroupStatus;
-use witan_testnet::local::{AccountEntry, BALANCE, Description, Network, NodeEntry, NodeReport};
-use witan_types::EngineKind;
+use witan_testnet::local::{AccountEntry, BALANCE, Description, Network, NodeEntry, NodeReport, command};
+use witan_types::{EngineKind, NEWEST_PROTOCOL};
 
 /// The nodes' addresses.
 pub(super) fn nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeEntry>) -> Table {
@@ -30,7 +30,7 @@ pub(super) fn accounts(accounts: &[AccountEntry]) -> Table {
 }
 
 /// All there is to know when a network is up.
-pub(super) fn banner(network: &Network, output: Output) -> String {
+pub(super) fn banner(network: &Network, protocol: Option<u32>, output: Output) -> String {
     let description = network.description();
     let heading = |text: String| output.shade(Shade::Bold, text);
     let mut text = format!("{}\n\n", heading(format!("Network {} is up.", description.name)));
@@ -43,6 +43,14 @@ pub(super) fn banner(network: &Network, output: Output) -> String {
         groups.row([id, group.engine.label(), group.validators.join(" ")]);
     }
     write!(text, "{}\n{groups}\n", heading("Groups".into())).ok();
+    if let Some(protocol) = protocol {
+        write!(text, "{} version {protocol}", heading("Protocol:".into())).ok();
+        if protocol < NEWEST_PROTOCOL {
+            let upgrade = command(network.folder(), "testnet up --protocol latest");
+            write!(text, ". For all features, such as locks, TTLs and contracts, use `{upgrade}`.").ok();
+        }
+        text.push('\n');
+    }
     writeln!(text, "{} {}", heading("Explorer:".into()), description.explorer).ok();
     let programs = format!("Machine-readable description: {}", shown(&network.description_path()));
     text + &output.shade(Shade::Dim, programs)
@@ -148,7 +156,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let network = network(folder.path(), Spec::default(), &[]);
         let address = format!("{}/ui", network.description().nodes[0].rpc);
-        assert!(banner(&network, Output::new(false)).contains(&format!("\nExplorer: {address}\n")));
+        assert!(banner(&network, None, Output::new(false)).contains(&format!("\nExplorer: {address}\n")));
         let printed = serde_json::to_value(network.description()).unwrap();
         assert_eq!(printed["explorer"], address);
     }

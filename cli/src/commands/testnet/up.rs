@@ -1,286 +1,155 @@
 //! `witan testnet up`: makes a network or resumes it, starts every node, waits for blocks.
 
-use super::{fault, live, report};
+mod options;
+
+pub(super) use options::Args;
+pub(in crate::commands) use options::{group_engine, group_nodes};
+
+use super::fork::Source;
+use super::{fault, live, report, temporary};
+use crate::commands::governance;
+use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
-use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use witan_node::config::Setting as _;
 use witan_testnet::faults::stage::{self, Stage};
 use witan_testnet::faults::{Fault, Line};
-use witan_testnet::local::{GroupEntry, Layout, Network, Spec};
-use witan_types::genesis::UnknownEngine;
-use witan_types::{EngineKind, GroupId};
+use witan_testnet::local::{Network, command};
 
 /// How long the first block of the slowest node may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// A large network gets this long for each node instead, because its nodes share the machine.
 const READY_PER_NODE: Duration = Duration::from_secs(4);
 
-const EXAMPLE: &str = "\
-Example:
-  witan testnet up                     Run four validators until Ctrl-C
-  witan testnet up --reset --seed 1    Start over, with the same keys every time
-  witan testnet up -n 7 --name seven --port-base 0 -d
-  witan testnet up -e raft --permissioned
-  witan testnet up -e primary-backup --permissioned
-  witan testnet up -s 4 --group-engines 2=pbft
-  witan testnet up -n 8 -s 2 --group-nodes 1=n0+n1+n2+n3,2=n4+n5+n6+n7
-  witan testnet up --link delay=40ms,jitter=5ms,loss=1%
-
-Node i uses three ports (P2P, RPC, metrics), starting at --port-base + 10 * i. An existing network keeps its ports;
---port-base moves it only if they are taken, for example by the network that it was copied from.
-
-With primary-backup, the root group runs paxos and each shard gets two validators. The others are spares.
-
-A permissioned genesis lists the validators and a few spare followers for `witan testnet add`.
-
---link accepts delay, jitter, loss, duplicate, reorder and bandwidth: see `witan testnet fault link --help`.";
-
-/// Create or resume a network and start all its nodes.
-#[derive(clap::Args, Debug)]
-#[command(after_help = EXAMPLE)]
-pub(super) struct Args {
-    /// Number of validators [default: 4]
-    #[arg(long, short = 'n', value_name = "COUNT")]
-    nodes: Option<usize>,
-    /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup [default: hotstuff]
-    #[arg(long, short)]
-    engine: Option<EngineKind>,
-    /// Number of shards, each a consensus group with its own chain [default: 1]
-    #[arg(long, short, value_name = "COUNT")]
-    shards: Option<u32>,
-    /// Engines of individual groups, such as root=pbft,2=hotstuff
-    #[arg(long, value_name = "GROUP=ENGINE,..", value_delimiter = ',', value_parser = group_engine)]
-    group_engines: Vec<(GroupId, EngineKind)>,
-    /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators, or two for primary-backup]
-    #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
-    group_nodes: Vec<(GroupId, Vec<u16>)>,
-    /// Admit only nodes listed in genesis; required for the engines that are not BFT
-    #[arg(long)]
-    permissioned: bool,
-    /// Minimum time between blocks, such as 200ms [default: 0]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    block_time: Option<Duration>,
-    /// How far in the future a transaction may expire; nodes never prune newer blocks [default: 2m]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    max_tx_lifetime: Option<Duration>,
-    /// Number of funded development accounts [default: 10]
-    #[arg(long, value_name = "COUNT")]
-    accounts: Option<usize>,
-    /// Derive all keys from this seed: reproducible, but not secret
-    #[arg(long, value_name = "NUMBER")]
-    seed: Option<u64>,
-    /// First port, or 0 to pick free ports [default: 27000]
-    #[arg(long, value_name = "PORT")]
-    port_base: Option<u16>,
-    /// Degrade all links between nodes, such as delay=40ms,jitter=5ms,loss=1%
-    #[arg(long, value_name = "NAME=VALUE,..")]
-    link: Option<Line>,
-    /// Return once every node has committed a block, and leave the nodes running
-    #[arg(long, short)]
-    detach: bool,
-    /// First delete any existing network of this name, including its keys and data
-    #[arg(long)]
-    reset: bool,
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    if text == "0" {
-        Ok(Duration::ZERO)
-    } else {
-        Duration::read_text(text).map_err(|expected| format!("expected {expected}"))
-    }
-}
-
-/// An engine for one group.
-pub(in crate::commands) fn group_engine(text: &str) -> Result<(GroupId, EngineKind), String> {
-    let (group, engine) = text.split_once('=').ok_or("expected a group and its engine, such as 1=pbft")?;
-    let group = match group {
-        "root" => Ok(0),
-        number => number.parse().map_err(|_| format!("invalid group {number:?}: expected root or a number")),
-    };
-    Ok((GroupId(group?), engine.parse().map_err(|error: UnknownEngine| error.to_string())?))
-}
-
-/// The members of one group, by the places of their nodes, ascending.
-pub(in crate::commands) fn group_nodes(text: &str) -> Result<(GroupId, Vec<u16>), String> {
-    let expected = "expected a group and its nodes, such as 1=n0+n1+n2+n3";
-    let (group, nodes) = text.split_once('=').ok_or(expected)?;
-    let group = group.parse().map_err(|_| format!("invalid group {group:?}: expected a number"))?;
-    let place = |name: &str| {
-        let place = name.strip_prefix('n').and_then(|number| number.parse().ok());
-        place.ok_or_else(|| format!("invalid node {name:?}: {expected}"))
-    };
-    let mut places = nodes.split('+').map(place).collect::<Result<Vec<u16>, String>>()?;
-    places.sort_unstable();
-    match places.iter().zip(places.iter().skip(1)).find(|(one, next)| one == next) {
-        Some((twice, _)) => Err(format!("n{twice} is listed twice in group {group}")),
-        None => Ok((GroupId(group), places)),
-    }
-}
-
-impl Args {
-    fn spec(&self, context: &Context) -> Spec {
-        let defaults = Spec::default();
-        Spec {
-            dir: context.dir().to_owned(),
-            name: context.name().to_owned(),
-            validators: self.nodes.unwrap_or(defaults.validators),
-            engine: self.engine.unwrap_or(defaults.engine),
-            shards: self.shards.unwrap_or(defaults.shards),
-            group_engines: self.group_engines.iter().copied().collect(),
-            group_nodes: self.group_nodes.iter().cloned().collect(),
-            seed: self.seed,
-            port_base: self.port_base.unwrap_or(defaults.port_base),
-            block_time: self.block_time.unwrap_or(defaults.block_time),
-            max_tx_lifetime: self.max_tx_lifetime,
-            accounts: self.accounts.unwrap_or(defaults.accounts),
-            permissioned: self.permissioned,
-        }
-        .with_replica_pairs()
-    }
-
-    /// Options that only a new network can take.
-    fn for_new_networks(&self) -> Vec<&'static str> {
-        let given = [
-            ("-n", self.nodes.is_some()),
-            ("-e", self.engine.is_some()),
-            ("-s", self.shards.is_some()),
-            ("--group-engines", !self.group_engines.is_empty()),
-            ("--group-nodes", !self.group_nodes.is_empty()),
-            ("--permissioned", self.permissioned),
-            ("--block-time", self.block_time.is_some()),
-            ("--max-tx-lifetime", self.max_tx_lifetime.is_some()),
-            ("--accounts", self.accounts.is_some()),
-            ("--seed", self.seed.is_some()),
-            ("--port-base", self.port_base.is_some()),
-        ];
-        given.into_iter().filter(|(_, given)| *given).map(|(option, _)| option).collect()
-    }
-
-    /// Refuses options that describe the network neither as it is nor as it once was.
-    fn require_match(&self, network: &Network, name: &str) -> Result<(), CliError> {
-        let fits = |it: &Layout| self.unknown_member(it).is_none() && self.contradictions(it).is_none();
-        let (current, earlier) = (&network.description().layout(), &network.description().earlier_layouts);
-        if at_genesis(network).iter().chain(earlier).any(fits) {
-            Ok(())
-        } else if let Some(unknown) = self.unknown_member(current) {
-            Err(CliError::Usage(unknown))
-        } else if let Some(existing) = self.contradictions(current) {
-            Err(CliError::failed(format!(
-                "network {name:?} already exists with {existing}: replace it with --reset, or create another with --name"
-            )))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// What the existing network can't become.
-    fn contradictions(&self, layout: &Layout) -> Option<String> {
-        let validators = layout.validators;
-        let wanted = |group: GroupId| {
-            let named = self.group_engines.iter().rev().find(|(named, _)| *named == group);
-            named
-                .map(|(_, engine)| *engine)
-                .or(self.engine.map(|it| if group == GroupId::ROOT { it.for_root() } else { it }))
-        };
-        let wrong_size = self.nodes.is_some_and(|nodes| nodes != validators);
-        let other = |group: &GroupEntry| wanted(GroupId(group.id)).is_some_and(|it| it != group.engine);
-        let wrong_engine = layout.groups.iter().any(other);
-        let engines: BTreeSet<EngineKind> = layout.groups.iter().map(|group| group.engine).collect();
-        let engines: Vec<String> = engines.into_iter().map(|engine| engine.to_string()).collect();
-        let engine = engines.join(", ");
-        let shards = layout.groups.len().saturating_sub(1);
-        let wrong_shards = self.shards.is_some_and(|wanted| usize::try_from(wanted) != Ok(shards));
-        let names = |places: &[u16]| places.iter().map(|place| format!("n{place}")).collect::<Vec<_>>();
-        let wrong_members = self.group_nodes.iter().any(|(group, places)| {
-            let entry = layout.groups.iter().find(|entry| entry.id == group.0);
-            entry.is_none_or(|entry| entry.validators != names(places))
-        });
-        let groups = if shards == 1 { String::new() } else { format!(" in {shards} groups") };
-        let members = if wrong_members { self.members(layout) } else { String::new() };
-        (wrong_size || wrong_engine || wrong_shards || wrong_members)
-            .then(|| format!("{validators} validators running {engine}{groups}{members}"))
-    }
-
-    /// Who is in the groups whose members are given, as the existing network has them.
-    fn members(&self, layout: &Layout) -> String {
-        let told = |(group, _): &(GroupId, Vec<u16>)| {
-            let entry = layout.groups.iter().find(|entry| entry.id == group.0);
-            let Some(entry) = entry else { return format!(", and has no group {group}") };
-            format!(", and group {group} consists of {}", entry.validators.join("+"))
-        };
-        self.group_nodes.iter().map(told).collect()
-    }
-
-    /// What is wrong with members that no network of this size has.
-    fn unknown_member(&self, layout: &Layout) -> Option<String> {
-        let count = self.nodes.unwrap_or(layout.validators);
-        let is_unknown = |place: &&u16| usize::from(**place) >= count;
-        let mut unknown = self.group_nodes.iter().filter_map(|(group, places)| {
-            let place = places.iter().find(is_unknown)?;
-            Some(format!(
-                "group {group} lists n{place}, but the validators are n0 to n{}",
-                count.saturating_sub(1)
-            ))
-        });
-        unknown.next()
-    }
-}
-
-/// The layout with which a network was created.
-fn at_genesis(network: &Network) -> Option<Layout> {
-    let genesis = network.genesis().ok()?;
-    let entries = genesis.groups.iter().map(|group| GroupEntry {
-        id: group.id.0,
-        engine: group.engine,
-        faults: group.engine.faults(),
-        validators: genesis.members(group.id).into_iter().map(|it| it.name.clone()).collect(),
-    });
-    Some(Layout { validators: genesis.validators.len(), groups: entries.collect() })
-}
-
 /// Brings the network up.
 ///
 /// # Errors
 /// If it can't be made or started, or a node has no block in time.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let token = context.rpc_token()?;
-    let mut network = prepare(&args, context).await?.with_token(token.as_deref());
-    let was_running = network.node_names().iter().any(|name| network.is_running(name));
-    let interrupted = interrupted()?;
-    tokio::pin!(interrupted);
-    let started = tokio::select! {
-        started = start(&mut network) => started,
-        () = &mut interrupted => Err(CliError::failed("interrupted")),
-    };
-    if let Err(error) = started {
-        if !was_running {
-            network.down().await?;
-        }
-        return Err(error);
+    let (protocol, source) = (args.protocol()?, read_source(&args, context)?);
+    let signal = interrupted()?;
+    if !args.temporary {
+        let mut network = prepare(&args, source.as_ref(), context).await?;
+        return supervise(&mut network, &args, (protocol, source), signal, context).await;
     }
-    fault::rejoin(&network, &network.node_names(), context).await?;
+    let directory = temporary::directory()?;
+    let context = &context.in_dir(directory.path().to_owned());
+    let mut network = prepare(&args, source.as_ref(), context).await?;
+    let end = async {
+        tokio::select! {
+            () = signal => {}
+            () = temporary::parent_gone() => {}
+        }
+    };
+    let result = supervise(&mut network, &args, (protocol, source), end, context).await;
+    // The directory is deleted next, and no node may outlive it.
+    result.and(Network::reset(context.dir(), context.name()).await.map_err(CliError::from))
+}
+
+/// Verifies the snapshot of `--fork`, if there is one.
+fn read_source(args: &Args, context: &Context) -> Result<Option<Source>, CliError> {
+    let Some(files) = args.fork() else { return Ok(None) };
+    let is_replaced = !args.temporary && Network::exists(context.dir(), context.name());
+    if is_replaced && !args.reset {
+        return Err(CliError::failed(format!(
+            "network {:?} already exists: replace it with --reset, create another with --name, or resume it without --fork",
+            context.name()
+        )));
+    }
+    let folder = context.dir().join(context.name());
+    Source::read(files, is_replaced.then_some(&folder), context).map(Some)
+}
+
+/// Starts the network and prints it. Unless it is detached, stops it at the `end`.
+async fn supervise(
+    network: &mut Network,
+    args: &Args,
+    (protocol, source): (Option<u32>, Option<Source>),
+    end: impl Future<Output = ()>,
+    context: &Context,
+) -> Result<(), CliError> {
+    let was_running = network.node_names().iter().any(|name| network.is_running(name));
+    let (mut end, is_fork) = (std::pin::pin!(end), source.is_some());
+    let started = tokio::select! {
+        started = Box::pin(bring_up(network, protocol, source, context)) => started,
+        () = &mut end => Err(CliError::failed("interrupted")),
+    };
+    match &started {
+        // A part of the source's state must not pass for all of it.
+        Err(_) if is_fork => network.clone().remove().await?,
+        Err(_) if !was_running => network.down().await?,
+        _ => {}
+    }
+    let protocol = started?;
     if let Some(line) = args.link
         && let Err(error) = with_bad_lines(network.clone(), line).await
     {
         network.down().await?;
         return Err(error);
     }
-    context.output.result(network.description(), || report::banner(&network, context.output));
+    announce(network, protocol, args.temporary, context)?;
     if args.detach {
         return Ok(());
     }
     tokio::select! {
-        () = live::line(&network, context) => {}
-        () = &mut interrupted => {}
+        () = live::line(network, context) => {}
+        () = &mut end => {}
     }
-    context.output.note("\nstopping all nodes");
-    stage::forget(&network)?;
+    if !(args.temporary && context.output.is_json()) {
+        context.output.note("\nstopping all nodes");
+    }
+    stage::forget(network)?;
     Ok(network.down().await?)
+}
+
+/// Starts all nodes, raises the protocol version and loads a fork. Returns the version, if a node tells it.
+async fn bring_up(
+    network: &mut Network,
+    protocol: Option<u32>,
+    source: Option<Source>,
+    context: &Context,
+) -> Result<Option<u32>, CliError> {
+    start(network).await?;
+    fault::rejoin(network, &network.node_names(), context).await?;
+    let nodes = Nodes::of_local(network.clone(), context)?;
+    let Some(wanted) = protocol else {
+        return Ok(nodes.best(context).await.ok().map(|node| node.view.protocol));
+    };
+    let running = governance::require_version(&nodes, wanted, context).await?;
+    if running > wanted {
+        context
+            .output
+            .note(&format!("the network already runs protocol version {running}, and cannot go back"));
+    }
+    if let Some(source) = source {
+        source.load(network, context).await?;
+    }
+    Ok(Some(running))
+}
+
+fn announce(
+    network: &Network,
+    protocol: Option<u32>,
+    is_temporary: bool,
+    context: &Context,
+) -> Result<(), CliError> {
+    let banner = || report::banner(network, protocol, context.output);
+    if !is_temporary {
+        context.output.result(network.description(), banner);
+        return Ok(());
+    }
+    // One line, so that a program knows where the document ends while this command runs on.
+    let mut document = serde_json::to_value(network.description()).map_err(CliError::failed)?;
+    if let Some(fields) = document.as_object_mut() {
+        fields.insert("dir".into(), context.dir().to_string_lossy().into());
+    }
+    let status = command(network.folder(), "testnet status");
+    context.output.line(&document, || {
+        format!("{}\nThe network is deleted at exit. Reach it as in `{status}`.", banner())
+    });
+    Ok(())
 }
 
 /// Stages a fault of the lines between all nodes, as `witan testnet fault link` does.
@@ -292,8 +161,20 @@ pub(crate) async fn with_bad_lines(network: Network, line: Line) -> Result<(), C
 }
 
 /// The network's files: new ones, or those of an existing network.
-async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
-    let spec = args.spec(context);
+async fn prepare(args: &Args, source: Option<&Source>, context: &Context) -> Result<Network, CliError> {
+    let token = context.rpc_token()?;
+    Ok(create_or_open(args, source, context).await?.with_token(token.as_deref()))
+}
+
+async fn create_or_open(
+    args: &Args,
+    source: Option<&Source>,
+    context: &Context,
+) -> Result<Network, CliError> {
+    let spec = args.spec(source.map(Source::shards), context);
+    if let Some(source) = source {
+        return source.create(&spec).await;
+    }
     if args.reset {
         return Ok(Network::create_anew(&spec).await?);
     }
@@ -301,6 +182,7 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
         return Ok(Network::create(&spec)?);
     }
     let mut network = Network::open(&spec.dir, &spec.name)?;
+    network.require_complete()?;
     args.require_match(&network, &spec.name)?;
     let mut ignored = args.for_new_networks();
     if let Some(base) = args.port_base
@@ -318,7 +200,8 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
     Ok(network)
 }
 
-async fn start(network: &mut Network) -> Result<(), CliError> {
+/// Starts all nodes, and waits until each has a block.
+pub(super) async fn start(network: &mut Network) -> Result<(), CliError> {
     network.start_all()?;
     let nodes = u32::try_from(network.description().nodes.len()).unwrap_or(u32::MAX);
     Ok(network.wait_ready(READY_TIMEOUT.max(READY_PER_NODE.saturating_mul(nodes))).await?)
@@ -337,64 +220,4 @@ pub(in crate::commands) fn interrupted() -> Result<impl Future<Output = ()>, Cli
             _ = hang_up.recv() => {}
         }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use clap::Parser as _;
-
-    #[derive(clap::Parser)]
-    struct Line {
-        #[command(flatten)]
-        args: Args,
-    }
-
-    fn contradicts(network: &Network, line: &str) -> bool {
-        Line::try_parse_from(line.split(' ')).unwrap().args.require_match(network, "test").is_err()
-    }
-
-    #[test]
-    fn the_command_that_made_a_network_resumes_it_and_one_for_another_does_not() {
-        let folder = tempfile::tempdir().unwrap();
-        let group_engines = [(GroupId(1), EngineKind::Pbft)].into();
-        let dir = folder.path().to_owned();
-        let spec = Spec { dir, port_base: 0, shards: 2, group_engines, ..Spec::default() };
-        let network = Network::create(&spec).unwrap();
-        for same in
-            ["up", "up -n 4 -s 2", "up -e hotstuff --group-engines 1=pbft", "up --group-engines 1=pbft"]
-        {
-            assert!(!contradicts(&network, same), "{same}");
-        }
-        assert!(!contradicts(&network, "up --group-nodes 1=n3+n1+n0+n2"));
-        assert!(contradicts(&network, "up --group-nodes 1=n0+n1"));
-        let told = |line: &str| {
-            let args = Line::try_parse_from(line.split(' ')).unwrap().args;
-            (
-                args.contradictions(&network.description().layout()).unwrap_or_default(),
-                args.unknown_member(&network.description().layout()),
-            )
-        };
-        let (exists, unknown) = told("up --group-nodes 1=n0+n1");
-        assert!(exists.ends_with("group 1 consists of n0+n1+n2+n3") && unknown.is_none(), "{exists}");
-        let unknown = told("up --group-nodes 1=n0+n9").1.unwrap();
-        assert!(unknown.contains("group 1 lists n9, but the validators are n0 to n3"), "{unknown}");
-        for other in ["up -n 5", "up -s 3", "up -e hotstuff", "up -e pbft", "up --group-engines root=pbft"] {
-            assert!(contradicts(&network, other), "{other}");
-        }
-    }
-
-    #[test]
-    fn members_are_named_by_their_nodes_in_any_order_and_once() {
-        assert_eq!(group_nodes("2=n4+n10+n5"), Ok((GroupId(2), vec![4, 5, 10])));
-        for (wrong, why) in [
-            ("1", "such as"),
-            ("root=n0", "invalid group"),
-            ("1=n0+x", "invalid node"),
-            ("1=", "invalid node"),
-        ] {
-            assert!(group_nodes(wrong).unwrap_err().contains(why), "{wrong}");
-        }
-        assert!(group_nodes("1=n2+n2").unwrap_err().contains("twice"));
-    }
 }

@@ -1,6 +1,9 @@
 //! Checks as the command line writes them: `key=version:3`, `key=absent`, `@account=balance:10`.
 
+use crate::commands::signer::find_account;
 use crate::commands::text;
+use crate::context::Context;
+use crate::error::CliError;
 use witan_rpc::TransactionResult;
 use witan_types::{Account, Check, Key};
 
@@ -23,6 +26,19 @@ pub(crate) fn parse(argument: &str, hex: bool) -> Result<Check, String> {
         }
     }
     Err(format!("check {argument:?}: expected {FORMS}"))
+}
+
+/// Replaces a development account's index or a key file in a balance check with the address.
+///
+/// # Errors
+/// If there is no such account.
+pub(super) fn with_address(argument: &str, context: &Context) -> Result<String, CliError> {
+    match argument.strip_prefix('@').and_then(|rest| rest.split_once('=')) {
+        Some((account, condition)) if condition.starts_with("balance:") => {
+            Ok(format!("@{}={condition}", find_account(account, "--check @", context)?))
+        }
+        _ => Ok(argument.to_owned()),
+    }
 }
 
 /// The check that a condition makes; `None` if it is no condition at all.

@@ -25,7 +25,8 @@ meanwhile may remain. To resume after an interruption, run it again.";
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> Result<(), CliError> {
-    let (prefix, checks) = (text::bytes(prefix, options.hex).map_err(CliError::Usage)?, options.checks()?);
+    let (prefix, checks) =
+        (text::bytes(prefix, options.hex).map_err(CliError::Usage)?, options.checks(context)?);
     if prefix.is_empty() {
         return Err(CliError::Usage("the prefix is empty, which would delete every key".into()));
     }

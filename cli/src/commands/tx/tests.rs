@@ -1,10 +1,11 @@
 //! A command line becomes the ops and checks that it says.
 
 use super::*;
+use crate::context::tests::{context, network};
 use clap::Parser as _;
 use serde_json::json;
 use witan_rpc::{Phase, PhaseView};
-use witan_types::{ChainId, Check, SecretKey};
+use witan_types::{Account, ChainId, Check, SecretKey};
 
 #[derive(clap::Parser)]
 struct Line {
@@ -17,11 +18,46 @@ fn ops_from_json(given: serde_json::Value, frame: &Transaction, hex: bool) -> Re
     file::parse(&document, frame, hex).map_err(|error| error.to_string())
 }
 
-fn filled(words: &[&str]) -> Result<Transaction, CliError> {
+fn filled_in(dir: &std::path::Path, words: &[&str]) -> Result<Transaction, CliError> {
     let line = Line::try_parse_from(std::iter::once(&"tx").chain(words)).expect("a command line");
     let mut transaction = frame();
-    line.args.fill(&mut transaction)?;
+    line.args.fill(&mut transaction, &context(dir, None, false))?;
     Ok(transaction)
+}
+
+fn filled(words: &[&str]) -> Result<Transaction, CliError> {
+    filled_in(tempfile::tempdir().unwrap().path(), words)
+}
+
+#[test]
+fn a_value_file_is_stored_byte_for_byte_up_to_the_limit() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("value");
+    let put = |bytes: &[u8]| {
+        std::fs::write(&path, bytes).unwrap();
+        filled(&["put", "--hex", "6b", "--value-file", path.to_str().unwrap()]).map(|it| it.ops)
+    };
+    for bytes in [&b""[..], b"\xef\xbb\xbfa\r\n\x00\xff\n", &[7; 65_536]] {
+        assert_eq!(put(bytes).unwrap(), [Op::Put { key: "k".into(), value: bytes.into() }]);
+    }
+    assert!(put(&[7; 65_537]).unwrap_err().to_string().contains("65536 bytes"));
+    assert!(filled(&["append", "k", "--value-file", "/dev/zero"]).is_err());
+    for line in ["tx put k", "tx put k v --value-file f", "tx force k", "tx force k v --admin 0"] {
+        assert!(Line::try_parse_from(line.split(' ')).is_err(), "{line}");
+    }
+}
+
+#[test]
+fn a_recipient_and_a_balance_check_take_a_development_account() {
+    let folder = tempfile::tempdir().unwrap();
+    let network = network(folder.path(), witan_testnet::local::Spec::default(), &[]);
+    let [one, two] = [1, 2].map(|index| network.description().accounts[index].address.parse().unwrap());
+    let words = ["transfer", "--to", "1", "--amount", "5", "--check", "@2=balance:7"];
+    let transaction = filled_in(folder.path(), &words).unwrap();
+    assert_eq!(transaction.ops, [Op::Transfer { to: one, amount: 5 }]);
+    assert_eq!(transaction.checks, [Check::Balance { account: two, at_least: 7 }]);
+    let unknown = filled(&["transfer", "--to", "alice", "--amount", "5"]).unwrap_err();
+    assert!(unknown.to_string().contains("neither an address"), "{unknown}");
 }
 
 fn frame() -> Transaction {

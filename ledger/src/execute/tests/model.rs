@@ -70,7 +70,9 @@ fn attempt(
             | Op::AddBounded { .. }
             | Op::Deploy { .. }
             | Op::Upgrade { .. }
-            | Op::Call { .. } => {
+            | Op::Call { .. }
+            | Op::Force { .. }
+            | Op::ForceContract { .. } => {
                 unreachable!("not in protocol version 1")
             }
             Op::Approve { .. } => return Err(FailureReason::ForbiddenKey),

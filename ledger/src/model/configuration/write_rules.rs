@@ -37,7 +37,7 @@ impl WriteRules {
     }
 
     /// Whether a transaction lacks a grant. A deploy or an upgrade needs one for the contract's code, and a call for its
-    /// descriptor.
+    /// descriptor. Forced writes need none.
     pub(crate) fn forbids(&self, transaction: &Transaction) -> bool {
         let lacks_grant = |op: &Op| {
             op.contract(&transaction.signer).is_some_and(|contract| {
@@ -47,6 +47,7 @@ impl WriteRules {
             })
         };
         !self.0.is_empty()
+            && !transaction.is_forced()
             && (self.forbidden_key(transaction).is_some() || transaction.ops.iter().any(lacks_grant))
     }
 
@@ -55,7 +56,8 @@ impl WriteRules {
         self.0.iter().map(|rule| rule.prefix.as_slice()).rfind(|prefix| key.0.starts_with(prefix))
     }
 
-    fn permits(&self, account: &Account, key: &Key) -> bool {
+    /// Whether an account may write a key, as far as these rules go.
+    pub fn permits(&self, account: &Account, key: &Key) -> bool {
         let mut rules = self.0.iter().filter(|rule| key.0.starts_with(&rule.prefix)).peekable();
         rules.peek().is_none() || rules.any(|rule| rule.writers.binary_search(account).is_ok())
     }

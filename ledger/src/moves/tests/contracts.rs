@@ -1,6 +1,7 @@
 //! Contracts on whole ledgers: their ops, payments, permissions and dry runs.
 
 mod crossing;
+mod force;
 mod fuel;
 
 use super::network::Network;

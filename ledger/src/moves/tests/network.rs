@@ -47,21 +47,30 @@ fn secret() -> SecretKey {
 
 impl Network {
     pub(super) fn start() -> Network {
-        Network::with_balances(Vec::new())
+        Network::with_genesis(|_| {})
     }
 
     /// A network whose signer has a balance.
     pub(super) fn funded(balance: u128) -> Network {
-        Network::with_balances(vec![GenesisBalance { account: Account(secret().public()), balance }])
+        Network::funded_under(balance, |_| {})
     }
 
-    fn with_balances(balances: Vec<GenesisBalance>) -> Network {
-        let genesis = Genesis {
+    /// The same under a changed genesis.
+    pub(super) fn funded_under(balance: u128, change: fn(&mut Genesis)) -> Network {
+        Network::with_genesis(|genesis| {
+            genesis.balances.push(GenesisBalance { account: Account(secret().public()), balance });
+            change(genesis);
+        })
+    }
+
+    fn with_genesis(change: impl FnOnce(&mut Genesis)) -> Network {
+        let mut genesis = Genesis {
             groups: GROUPS.map(|id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff)).collect(),
             operators: Operators { accounts: vec![Account(secret().public())], threshold: 1 },
-            balances,
+            balances: Vec::new(),
             ..fixtures::genesis()
         };
+        change(&mut genesis);
         let open = |id| {
             let (mut ledger, commit) = Ledger::open(MemoryStore::default(), &genesis, GroupId(id)).unwrap();
             ledger.store_mut().apply(&commit.unwrap());

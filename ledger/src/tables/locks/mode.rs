@@ -4,6 +4,7 @@ use crate::model::transaction::{payments, returned_key};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU128;
+use witan_types::contract::{descriptor_key, descriptor_key_of};
 use witan_types::{Check, Key, Op, Transaction};
 
 /// What an add does to a counter or balance. Each change has one form, so each lock table has one encoding.
@@ -163,6 +164,12 @@ impl Collector {
                 self.of(Key::balance_of(to)).add(Delta::Up(*amount));
             }
             Op::Approve { .. } => {}
+            Op::Force { key, .. } => {
+                for key in descriptor_key_of(key).into_iter().chain([key.clone()]) {
+                    self.of(key).writes = true;
+                }
+            }
+            Op::ForceContract { contract, .. } => self.of(descriptor_key(contract)).writes = true,
             Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { .. } => {
                 if let Some(descriptor) = returned_key(transaction, op) {
                     self.of(descriptor.into_owned()).writes = true;

@@ -133,6 +133,21 @@ impl Ledgers {
         if is_premature { Err(self.unless_behind(needs_protocol(needed))) } else { Ok(()) }
     }
 
+    /// Rejects the forced writes of other signers than the devnet's first account, with the exact cause.
+    pub(crate) fn require_forcible(&self, transaction: &witan_types::Transaction) -> Result<(), RpcError> {
+        if !transaction.is_forced() {
+            return Ok(());
+        }
+        let detail = match self.genesis.forcing_account() {
+            None => "forced writes exist only on a devnet".into(),
+            Some(account) if account != transaction.signer => {
+                format!("only the first genesis account, {account}, may force writes")
+            }
+            Some(_) => return Ok(()),
+        };
+        Err(RpcError::rejected(witan_rpc::Rejection::ForbiddenKey, detail))
+    }
+
     /// Withholds a rejection that rests on the network's configuration while this node's copy of it may be outdated.
     pub(crate) fn unless_behind(&self, rejection: RpcError) -> RpcError {
         // An empty replica cannot tell how far behind it is until it hears from its group.

@@ -50,6 +50,7 @@ impl Simulator {
     pub(crate) async fn simulate_trial(&self, trial: Trial) -> Result<SimulationView, RpcError> {
         let signed = Arc::new(self.check_trial(trial)?);
         self.ledgers.require_protocol(&signed.transaction)?;
+        self.ledgers.require_forcible(&signed.transaction)?;
         let groups: BTreeSet<GroupId> =
             groups_of(&signed.transaction, |key| self.ledgers.group_of(key)).collect();
         let stores = groups.into_iter().map(|group| Ok((group, self.ledgers.store(group)?.clone())));

@@ -315,6 +315,7 @@ impl Submitter {
                 return Err(self.ledgers.unless_behind(not_permitted(root)));
             }
         }
+        self.ledgers.require_forcible(transaction)?;
         Ok((self.ledgers.coordinator_of(&pooled)?, pooled))
     }
 

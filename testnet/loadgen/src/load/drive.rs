@@ -5,6 +5,7 @@ use super::report::LoadReport;
 use super::series::Series;
 use super::{GroupKeys, Layout, LoadError, LoadPlan, Prepared, Schedule, presign, verify};
 use crate::open_loop::{OpenLoop, Submitter};
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
@@ -13,10 +14,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use witan_checks::check::acknowledged::Acknowledged;
 use witan_checks::workload::{Fate, Journey, Patience, see_bytes_through};
-use witan_checks::{millis, unix_ms};
-use witan_rpc::{ClientOptions, Subscriber, TransactionState, TrustRoots};
+use witan_checks::{millis, slot_map, unix_ms};
+use witan_rpc::methods::ListShards;
+use witan_rpc::{ClientOptions, ShardView, Subscriber, TransactionState, TrustRoots};
 use witan_types::Genesis;
 
+/// The time after which a load goes by the slots of genesis, because no node has listed the shards.
+const SHARDS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of transactions in one run.
 pub const MAX_TRANSACTIONS: u64 = 2_000_000;
 /// The maximum rate, in transactions per second.
@@ -135,10 +139,12 @@ pub async fn drive_with_roots(
     }
     let (clients, reached) = connect(plan, roots).await?;
     let clients: Arc<[Subscriber]> = clients.into();
+    let shards = current_shards(&clients).await;
+    let keys = shards.as_deref().map_or_else(|| GroupKeys::new(genesis), |it| GroupKeys::of(&slot_map(it)));
     let lifetime = LIFETIME.min(Duration::from_millis(genesis.parameters.max_tx_lifetime_ms / 2));
     let start = Instant::now() + LEAD;
     let transactions = LoadPlan {
-        layout: Layout::Spread(Arc::new(GroupKeys::new(genesis)), plan.across),
+        layout: Layout::Spread(Arc::new(keys), plan.across),
         // The lifetime is at most half the limit, because block time may differ slightly from this clock.
         ..LoadPlan::scattered(genesis.chain(), plan.seed, 0, plan.bytes, unix_ms() + millis(LEAD + lifetime))
     };
@@ -172,8 +178,19 @@ pub async fn drive_with_roots(
     let missing =
         verify::verify_acknowledged(&clients, reached, &acknowledged, verify::POLL_INTERVAL, &mut show).await;
     let acknowledged = acknowledged.into_iter().map(|(entry, _)| entry).collect();
-    let report = LoadReport::new(plan, genesis, count, collected.outcomes, collected.series, missing);
+    let mut report = LoadReport::new(plan, genesis, count, collected.outcomes, collected.series, missing);
+    if let Some(shards) = shards {
+        report.engines =
+            shards.iter().filter(|it| !it.slots.is_empty()).map(|it| it.engine.label()).collect();
+    }
     Ok(Driven { report, acknowledged })
+}
+
+/// The shards with their current slots, by the first connection that answers.
+async fn current_shards(clients: &[Subscriber]) -> Option<Vec<ShardView>> {
+    let answers: FuturesUnordered<_> = clients.iter().map(|client| client.call(&ListShards {})).collect();
+    let mut lists = answers.filter_map(|answer| std::future::ready(answer.ok()));
+    tokio::time::timeout(SHARDS_TIMEOUT, lists.next()).await.ok().flatten().map(|list| list.items)
 }
 
 /// Opens the connections round-robin over the reachable nodes, and returns them with the number of

@@ -37,8 +37,10 @@ pub struct LoadReport {
     pub seconds: f64,
     /// The number of connections.
     pub clients: usize,
-    /// The percentage of transactions that span two shards.
+    /// The percentage of committed transactions that spanned two shards, rounded.
     pub cross_shard_percent: u32,
+    /// The percentage that was requested. It needs two shards with slots.
+    pub requested_cross_shard_percent: u32,
     /// The size of each signed transaction.
     pub tx_bytes: usize,
     /// The seed that generated the transactions.
@@ -108,7 +110,8 @@ impl LoadReport {
             offered_per_s: plan.per_second,
             seconds,
             clients: plan.clients,
-            cross_shard_percent: plan.across,
+            cross_shard_percent: percent(outcomes.across, outcomes.counts.applied),
+            requested_cross_shard_percent: plan.across,
             tx_bytes: plan.bytes,
             seed: plan.seed,
             due,
@@ -127,6 +130,11 @@ impl LoadReport {
             series,
         }
     }
+}
+
+fn percent(part: u64, whole: u64) -> u32 {
+    let rounded = part.saturating_mul(100).saturating_add(whole / 2).checked_div(whole);
+    rounded.and_then(|it| it.try_into().ok()).unwrap_or(0)
 }
 
 /// Returns a count for each outcome, with labels such as `failed CHECK_FAILED`.
@@ -150,13 +158,13 @@ impl fmt::Display for LoadReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{} transactions in {:.0} s at {} tx/s, {} % cross-shard, {} bytes each: {:.0} tx/s committed",
+            "{} transactions in {:.0} s at {} tx/s, {} bytes each: {:.0} tx/s committed, {} % cross-shard",
             self.due,
             self.seconds,
             self.offered_per_s,
-            self.cross_shard_percent,
             self.tx_bytes,
-            self.tx_per_s
+            self.tx_per_s,
+            self.cross_shard_percent
         )?;
         writeln!(
             f,

@@ -2,13 +2,13 @@
 //! transactions.
 
 use std::collections::BTreeMap;
-use witan_ledger::SlotMap;
+use witan_ledger::{SLOTS, SlotMap};
 use witan_types::{Genesis, GroupId, Key};
 
 /// The number of distinct keys that a load writes in each shard.
 pub const KEYS_OF_GROUP: usize = 2_000;
-/// The number of candidate keys tried, far more than the maximum shard count requires.
-const MAX_NAMES: u64 = 4_000_000;
+/// The number of candidate keys, all of one length. A shard with very few slots gets fewer than [`KEYS_OF_GROUP`].
+const MAX_NAMES: u64 = 1_000_000;
 /// The size of each key.
 pub(super) const SPREAD_KEY_BYTES: usize = 13;
 
@@ -19,11 +19,15 @@ pub struct GroupKeys {
 }
 
 impl GroupKeys {
-    /// Finds keys for every shard of a network.
+    /// Finds keys for every shard of a network whose slots have not moved.
     pub fn new(genesis: &Genesis) -> GroupKeys {
-        let slots = SlotMap::first(genesis);
+        GroupKeys::of(&SlotMap::first(genesis))
+    }
+
+    /// Finds keys for every shard that owns a slot.
+    pub(super) fn of(slots: &SlotMap) -> GroupKeys {
         let mut keys: BTreeMap<GroupId, Vec<Key>> =
-            genesis.user_groups().map(|group| (group, Vec::new())).collect();
+            (0..SLOTS).map(|slot| (slots.owner_of_slot(slot), Vec::new())).collect();
         let mut missing = keys.len();
         for number in 0..MAX_NAMES {
             if missing == 0 {
@@ -86,6 +90,12 @@ pub(crate) mod tests {
             balances: Vec::new(),
             parameters: Parameters::default(),
         }
+    }
+
+    #[test]
+    fn no_transaction_crosses_shards_if_one_owns_every_slot() {
+        let keys = GroupKeys::of(&SlotMap::from_fn(|_| GroupId(3)));
+        assert!((0..100).all(|number| keys.groups_of(number, 20) == [0]));
     }
 
     #[test]

@@ -54,7 +54,7 @@ pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
 
 /// Whether the node was started manually with `witan start`. A node writes its pid into its data
 /// lock file.
-fn runs_unrecorded(folder: &Path, node: &NodeEntry) -> bool {
+pub(super) fn runs_unrecorded(folder: &Path, node: &NodeEntry) -> bool {
     let pid = read_document(&node.home.join("data/LOCK")).ok().and_then(|lock| lock.text().parse().ok());
     pid.is_some_and(|pid| process::has_open_file_in(pid, folder))
 }
@@ -83,7 +83,7 @@ fn move_ports(root: &Path, description: &mut Description, base: u16) -> Result<(
 }
 
 /// Replaces the port at the end of each quoted address. Editing the text keeps the user's comments and settings.
-fn with_ports(config: &str, new_port: &BTreeMap<u16, u16>) -> String {
+pub(super) fn with_ports(config: &str, new_port: &BTreeMap<u16, u16>) -> String {
     let replaced = |piece: &str| {
         let (host, end) = piece.rsplit_once(':')?;
         let (port, quote) = end.split_at_checked(end.len().checked_sub(1)?)?;

@@ -16,7 +16,7 @@ const WRITTEN_BY_NODE: [&str; 3] = ["node.log", "data", "signed"];
 /// The depth below those paths at which a node writes: `data/ledger/FILE`.
 const WRITTEN_DEPTH: usize = 2;
 /// The marker file that stops a validator from starting in a copied home.
-const COPY_MARKER: &str = "data/consensus/ORIGINAL";
+pub(super) const COPY_MARKER: &str = "data/consensus/ORIGINAL";
 
 /// Whether a name is a single, ordinary path component.
 pub(super) fn is_plain_name(name: &str) -> bool {

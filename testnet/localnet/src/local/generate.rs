@@ -139,6 +139,24 @@ pub(super) struct Plan {
     spares: Vec<(usize, SecretKey)>,
 }
 
+impl Plan {
+    /// Names the source in genesis, which keeps the chain IDs apart under any seed, and funds the first account with all
+    /// that the source has issued.
+    pub(super) fn fork(&mut self, source: &Genesis) -> Result<(), LocalError> {
+        let refuse = |why: &str| LocalError::Spec(why.into());
+        let genesis = &mut self.genesis;
+        genesis.name = format!("{}, a fork of {}", genesis.name, source.chain());
+        let mut all = source.balances.iter().chain(&genesis.balances);
+        if all.try_fold(0_u128, |sum, it| sum.checked_add(it.balance)).is_none() {
+            return Err(refuse("the source's funds leave no room below 2^128 for the development accounts"));
+        }
+        let first =
+            genesis.balances.first_mut().ok_or_else(|| refuse("a fork needs a development account"))?;
+        first.balance += source.balances.iter().map(|it| it.balance).sum::<u128>();
+        Ok(genesis.check()?)
+    }
+}
+
 /// Plans a network from a specification that passed [`check`], without writing anything. Each port
 /// must be free or listed in `over`, the ports of the network being replaced.
 pub(super) fn plan(spec: &Spec, over: &[u16]) -> Result<Plan, LocalError> {
@@ -380,6 +398,7 @@ fn describe(spec: &Spec, genesis: &Genesis, accounts: &[SecretKey]) -> Descripti
         groups: genesis.groups.iter().map(group).collect(),
         twins: Vec::new(),
         earlier_layouts: Vec::new(),
+        reverts: 0,
     }
 }
 
@@ -481,6 +500,6 @@ pub(super) fn node_id(key: &SecretKey) -> NodeId {
     NodeId(Hash(key.public().0))
 }
 
-fn make_folder(path: &Path) -> Result<(), LocalError> {
+pub(super) fn make_folder(path: &Path) -> Result<(), LocalError> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(LocalError::file("create", path))
 }

@@ -5,7 +5,8 @@
 //!
 //! - `testnet.json`, the [`Description`] of nodes, addresses, accounts and groups;
 //! - `genesis.json`;
-//! - one home directory per node, with its configuration, keys, data and log.
+//! - one home directory per node, with its configuration, keys, data and log;
+//! - `.saved`, the states that [`Network::revert`] returns to.
 //!
 //! Each node runs as `witan start --home <home>` and outlives the command that started it. A
 //! process is signalled only if both its pid and its start time match the record, so pid reuse
@@ -24,6 +25,8 @@ mod members;
 mod ports;
 mod process;
 mod ready;
+mod saved;
+mod temporary;
 mod twin;
 
 pub use description::{AccountEntry, Description, GroupEntry, Layout, NodeEntry};
@@ -33,6 +36,8 @@ pub(crate) use generate::parameters;
 pub use generate::{BALANCE, Spec};
 pub use process::STOP_TIMEOUT;
 pub use ready::NodeReport;
+pub use saved::SavedState;
+pub use temporary::TemporaryNetwork;
 
 use std::path::{Path, PathBuf};
 use witan_rpc::ClientOptions;
@@ -42,6 +47,8 @@ use witan_types::Genesis;
 pub const DEFAULT_DIR: &str = ".witan";
 /// The default network name.
 pub const DEFAULT_NAME: &str = "local";
+/// The file that exists while a fork or a revert is unfinished. It says what to do.
+const INCOMPLETE: &str = ".incomplete";
 
 /// Formats a `witan` command for a user to run, adding `--dir` and `--name` as needed to select the
 /// network in `folder`.
@@ -107,13 +114,27 @@ impl Network {
     /// # Errors
     /// As [`Network::create`] and [`Network::reset`].
     pub async fn create_anew(spec: &Spec) -> Result<Network, LocalError> {
+        Network::replace(spec, None).await
+    }
+
+    /// Like [`Network::create_anew`], for a fork of the chain with this genesis. The first development account also gets
+    /// all funds of that chain, to pass on.
+    ///
+    /// # Errors
+    /// As [`Network::create_anew`], or if there is no development account or the funds overflow.
+    pub async fn create_fork(spec: &Spec, source: &Genesis) -> Result<Network, LocalError> {
+        Network::replace(spec, Some(source)).await
+    }
+
+    async fn replace(spec: &Spec, source: Option<&Genesis>) -> Result<Network, LocalError> {
         generate::check(spec)?;
         let over = match Network::open(&spec.dir, &spec.name) {
             Ok(network) => network.held_ports(),
             Err(LocalError::Missing { .. } | LocalError::Description { .. }) => Vec::new(),
             Err(error) => return Err(error),
         };
-        let plan = generate::plan(spec, &over)?;
+        let mut plan = generate::plan(spec, &over)?;
+        source.map_or(Ok(()), |source| plan.fork(source))?;
         Network::reset(&spec.dir, &spec.name).await?;
         Network::write(spec, &plan)
     }
@@ -191,6 +212,36 @@ impl Network {
     pub fn writable_path(&self, file_name: &str) -> Result<PathBuf, LocalError> {
         let path = self.folder.join(file_name);
         folder::require_inside(&self.folder, &path).map(|()| path)
+    }
+
+    /// Records that the network must not run as it is, with advice for its user.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn mark_incomplete(&self, advice: &str) -> Result<(), LocalError> {
+        description::write_private(&self.folder.join(INCOMPLETE), advice)
+    }
+
+    /// Undoes [`Network::mark_incomplete`].
+    ///
+    /// # Errors
+    /// Fails if the file cannot be removed.
+    pub fn mark_complete(&self) -> Result<(), LocalError> {
+        let path = self.folder.join(INCOMPLETE);
+        folder::unlink(&path).map_err(LocalError::file("remove", &path))
+    }
+
+    /// Checks that no fork or revert is unfinished.
+    ///
+    /// # Errors
+    /// Fails with the advice of [`Network::mark_incomplete`].
+    pub fn require_complete(&self) -> Result<(), LocalError> {
+        let path = self.folder.join(INCOMPLETE);
+        if path.exists() {
+            Err(LocalError::Unable(description::read_document(&path)?.text().into()))
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the path of the genesis file.

@@ -82,6 +82,8 @@ fn apply(state: &mut State, change: &Change) {
                 add(state, Key::balance_of(&to), Value::Balance(0), amount.cast_signed());
             }
             Op::Get { .. } | Op::Renew { .. } | Op::Approve { .. } => {}
+            // No workload forces writes.
+            Op::Force { .. } | Op::ForceContract { .. } => {}
             Op::Deploy { .. } | Op::Upgrade { .. } | Op::Call { deposit: 0, withdraw: 0, .. } => {}
             Op::Call { contract, deposit, withdraw, .. } => {
                 let income = deposit.cast_signed() - withdraw.cast_signed();

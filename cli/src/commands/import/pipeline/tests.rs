@@ -156,6 +156,10 @@ impl Network for FakeNetwork {
         Ok(known.iter().all(|it| it.height <= self.kept).then(|| vec![latest]))
     }
 
+    async fn write_rules(&mut self) -> WriteRules {
+        WriteRules::default()
+    }
+
     fn now_ms(&self) -> u64 {
         self.now_ms
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use witan_rpc::{ApprovalView, ReadPoint};
-use witan_types::{BlockId, GroupId, PublicKey};
+use witan_types::{Account, BlockId, GroupId, PublicKey};
 
 fn account(number: u8) -> Account {
     Account(PublicKey([number; 32]))

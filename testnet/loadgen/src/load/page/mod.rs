@@ -144,7 +144,10 @@ fn parameters(report: &LoadReport, about: &About) -> Vec<(String, String)> {
         ("connections", report.clients.to_string()),
         (
             "cross-shard",
-            format!("{} %, {} of them applied", report.cross_shard_percent, report.applied_across),
+            format!(
+                "{} % of the committed transactions ({}); {} % requested",
+                report.cross_shard_percent, report.applied_across, report.requested_cross_shard_percent
+            ),
         ),
         ("transaction", format!("{} bytes", report.tx_bytes)),
         ("seed", report.seed.to_string()),
@@ -185,6 +188,7 @@ mod tests {
             seconds: 5.0,
             clients: 4,
             cross_shard_percent: 20,
+            requested_cross_shard_percent: 20,
             tx_bytes: 256,
             seed: 1,
             due: 500,

@@ -1,0 +1,129 @@
+//! The file in which `witan state watch --positions` records how far it has printed.
+
+use crate::error::CliError;
+use crate::files;
+use serde::{Deserialize, Serialize};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use witan_input::Document;
+use witan_rpc::Bookmark;
+use witan_types::GroupId;
+
+/// Far more than the positions of all groups that a network can ever have.
+const MAX_FILE_BYTES: u64 = 1024 * 1024;
+
+#[derive(Serialize, Deserialize)]
+struct Contents {
+    chain: String,
+    /// As `0x` hex.
+    prefix: String,
+    positions: Vec<Bookmark>,
+}
+
+/// The positions after the printed changes, and their file.
+pub(super) struct Positions {
+    path: PathBuf,
+    chain: String,
+    prefix: String,
+    by_group: RefCell<BTreeMap<GroupId, Bookmark>>,
+    /// Whether they cover every group. A resumed watch would skip the changes of a missing one.
+    is_complete: Cell<bool>,
+    saved: RefCell<Vec<Bookmark>>,
+}
+
+impl Positions {
+    /// Reads the file, unless it is absent or empty.
+    ///
+    /// # Errors
+    /// If it is invalid, or belongs to another chain or prefix.
+    pub(super) fn open(path: &Path, chain: String, prefix: String) -> Result<Positions, CliError> {
+        let refuse = |why: String| CliError::failed(format!("{why}\n{}", advice(path)));
+        let mut saved = Vec::new();
+        if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+            return Err(CliError::failed(format!("--positions {}: expected a regular file", path.display())));
+        } else if path.metadata().is_ok_and(|metadata| metadata.len() > 0) {
+            let contents =
+                Document::read(path, MAX_FILE_BYTES).and_then(|document| document.json::<Contents>());
+            let contents = contents.map_err(|error| refuse(error.to_string()))?;
+            if contents.chain != chain {
+                return Err(refuse(
+                    "the positions are those of another network, or from before a revert".into(),
+                ));
+            } else if contents.prefix != prefix {
+                return Err(refuse("the positions are those of another prefix".into()));
+            } else if contents.positions.is_empty() {
+                return Err(refuse("the file lists no positions".into()));
+            }
+            saved = contents.positions;
+        }
+        let by_group = RefCell::new(saved.iter().map(|it| (it.group, *it)).collect());
+        let (is_complete, saved) = (Cell::new(false), RefCell::new(saved));
+        Ok(Positions { path: path.to_owned(), chain, prefix, by_group, is_complete, saved })
+    }
+
+    /// The positions in the file, if it has any.
+    pub(super) fn saved(&self) -> Option<Vec<Bookmark>> {
+        Some(self.saved.borrow().clone()).filter(|saved| !saved.is_empty())
+    }
+
+    /// Notes the start of a feed, or the end of a retired shard.
+    pub(super) fn begin(&self, bookmarks: Vec<Bookmark>) {
+        self.by_group.borrow_mut().extend(bookmarks.into_iter().map(|it| (it.group, it)));
+    }
+
+    /// Notes that a feed has printed everything before its bookmarks. All first feeds have begun by then.
+    pub(super) fn advance(&self, bookmarks: Vec<Bookmark>) {
+        self.begin(bookmarks);
+        self.is_complete.set(true);
+    }
+
+    /// Replaces the file if the positions have changed.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub(super) fn save(&self) -> Result<(), CliError> {
+        let positions: Vec<Bookmark> = self.by_group.borrow().values().copied().collect();
+        if !self.is_complete.get() || positions == *self.saved.borrow() {
+            return Ok(());
+        }
+        let contents = Contents { chain: self.chain.clone(), prefix: self.prefix.clone(), positions };
+        files::replace(&self.path, &(serde_json::to_string(&contents).map_err(CliError::failed)? + "\n"))?;
+        self.saved.replace(contents.positions);
+        Ok(())
+    }
+
+    /// What to do if the node cannot serve the positions.
+    pub(super) fn advice(&self) -> String {
+        advice(&self.path)
+    }
+}
+
+fn advice(path: &Path) -> String {
+    format!("To watch from now on, delete {} or name another file.", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_complete_positions_are_saved_and_they_resume_only_the_same_watch() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("positions.json");
+        let open = |chain: &str, prefix: &str| Positions::open(&path, chain.into(), prefix.into());
+        let [one, two] =
+            [1, 2].map(|id| Bookmark { group: GroupId(id), height: 7, index: id, generation: None });
+        let positions = open("c", "0x61").unwrap();
+        positions.begin(vec![one]);
+        positions.save().unwrap();
+        assert!(!path.exists() && positions.saved().is_none());
+        positions.advance(vec![two]);
+        positions.save().unwrap();
+        assert_eq!(open("c", "0x61").unwrap().saved(), Some(vec![one, two]));
+        assert!(open("d", "0x61").err().unwrap().to_string().contains("another network"));
+        assert!(open("c", "0x62").err().unwrap().to_string().contains("another prefix"));
+        std::fs::write(&path, "{").unwrap();
+        assert!(open("c", "0x61").err().unwrap().to_string().contains("delete"));
+    }
+}

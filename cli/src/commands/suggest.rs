@@ -1,0 +1,69 @@
+//! Leads from a command in the wrong place, such as `witan put`, to the right one.
+
+use clap::Command;
+use clap::builder::StyledStr;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+/// The words of other key-value tools, and those with an obvious meaning among several.
+const HABITS: [(&[&str], &str); 9] = [
+    (&["put", "set", "write"], "tx put"),
+    (&["get", "read"], "state get"),
+    (&["del", "rm"], "tx delete"),
+    (&["watch"], "state watch"),
+    (&["ls", "list", "range"], "state scan"),
+    (&["txn"], "tx send"),
+    (&["balance"], "state account"),
+    (&["lease"], "lock"),
+    (&["member", "members"], "validator list"),
+];
+
+/// Adds the commands that an unknown subcommand may mean to its error.
+pub(super) fn commands(root: &Command, mut error: clap::Error) -> clap::Error {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let habit = HABITS.iter().find(|(words, _)| words.contains(&word.as_str()));
+    let parents = root.get_subcommands().filter(|parent| parent.find_subcommand(word).is_some());
+    let meant: Vec<String> = match habit {
+        Some((_, command)) => vec![format!("`witan {command}`")],
+        None => parents.map(|parent| format!("`witan {} {word}`", parent.get_name())).collect(),
+    };
+    if error.kind() == ErrorKind::InvalidSubcommand && !meant.is_empty() {
+        let tip = StyledStr::from(format!("did you mean {}?", meant.join(" or ")));
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
+    }
+    error
+}
+
+#[cfg(test)]
+mod tests {
+    use super::HABITS;
+    use crate::commands::Cli;
+
+    fn error(line: &str) -> String {
+        Cli::read(line.split(' ').map(Into::into)).unwrap_err().render().to_string()
+    }
+
+    #[test]
+    fn a_command_in_the_wrong_place_names_the_right_one() {
+        for (line, meant) in [
+            ("witan put a b", "`witan tx put`?"),
+            ("witan get a", "`witan state get`?"),
+            ("witan state put a b", "`witan tx put`?"),
+            ("witan up", "`witan testnet up`?"),
+            ("witan deploy a.wasm", "`witan contract deploy`?"),
+        ] {
+            assert!(error(line).contains(meant), "{}", error(line));
+        }
+        assert!(!error("witan nonsense").contains("did you mean"));
+    }
+
+    #[test]
+    fn every_habit_leads_to_a_command() {
+        let root = Cli::parser();
+        for (_, path) in HABITS {
+            assert!(
+                path.split(' ').try_fold(&root, |command, name| command.find_subcommand(name)).is_some(),
+                "{path}"
+            );
+        }
+    }
+}
