@@ -97,6 +97,19 @@ class EncodingTest(unittest.TestCase):
             self.assertEqual(codec.write(value).hex(), vectors[name], name)
             self.assertEqual(codec.read(Reader(bytes.fromhex(vectors[name]))), value, name)
 
+    def test_forced_writes_match_the_vectors(self):
+        vectors, op = dict(map(str.split, lines("ledger/vectors.txt"))), codec_of(witan.Op)
+        admin, contract = witan.address_of(b"\1" * 32), witan.address_of(b"\2" * 32)
+        for name, value in [
+            ("op-force-bytes", witan.Force("k", ("bytes", b"a"))),
+            ("op-force-list", witan.Force("k", ("list", (b"a",)))),
+            ("op-force-counter", witan.Force("k", ("counter", -7))),
+            ("op-force-expiring", witan.Force("k", ("expiring", {"bytes": b"a", "ttl_ms": 9}))),
+            ("op-force-contract", witan.ForceContract(contract, b"code", admin=admin)),
+        ]:
+            self.assertEqual(op.write(value).hex(), vectors[name], name)
+            self.assertEqual(op.read(Reader(bytes.fromhex(vectors[name]))), value, name)
+
     def test_an_invalid_transaction_is_not_signed(self):
         upgrade = witan.Approve(2, ("action", ("upgrade", {"protocol": 2})))
         for ops, message in [
@@ -120,6 +133,7 @@ class EncodingTest(unittest.TestCase):
             ([witan.Absent("k")], "expected one of Put"),
             ([{"op": "delete", "key": "k"}], "expected one of Put"),
             ([upgrade, upgrade], "only operation"),
+            ([witan.Force("k", ("counter", 1)), Put("k", "")], "no other kind"),
             ([witan.Approve(2, ("action", ("upgrade", {"protocol": 2, "force": True})))], "unknown field 'force'"),
         ]:
             with self.subTest(message), self.assertRaisesRegex((TypeError, ValueError), message):

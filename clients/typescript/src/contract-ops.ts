@@ -57,12 +57,16 @@ export function buildContractOp(given: ContractOpInput): ContractOp {
     const amounts = { deposit: whole(given.deposit ?? 0, "deposit"), withdraw: whole(given.withdraw ?? 0, "withdraw") };
     return { op: given.op, contract: given.contract, method: methodName(given.method), ...execution, ...amounts };
   }
-  if (!isBytes(given.code)) throw new TypeError(`code: expected the bytes of a WebAssembly module, got ${shown(given.code)}`);
-  const installation = { code: limited(given.code, MAX_CODE_BYTES, "the code"), admin: given.admin ?? null, ...execution };
+  const installation = { code: checkedCode(given.code), admin: given.admin ?? null, ...execution };
   if (given.op === "deploy") return { op: given.op, salt: whole(given.salt, "salt"), ...installation };
   // A forgotten admin must not freeze the code for good.
   if (given.admin === undefined) throw new TypeError("the upgrade op has no admin: name one, or pass null to make the code final");
   return { op: given.op, contract: given.contract, ...installation };
+}
+
+export function checkedCode(code: Bytes): Bytes {
+  if (!isBytes(code)) throw new TypeError(`code: expected the bytes of a WebAssembly module, got ${shown(code)}`);
+  return limited(code, MAX_CODE_BYTES, "the code");
 }
 
 function limited(bytes: Bytes, limit: number, what: string): Bytes {

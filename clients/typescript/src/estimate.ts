@@ -94,7 +94,7 @@ function allocate(estimates: Estimate[], left: number): Map<number, number> {
   return new Map(shares.map(({ op, used, margin }) => [op, used + (wanted > left ? Math.floor((margin * left) / wanted) : margin)]));
 }
 
-/** The JSON form of any op but an approval, which never shares a transaction. */
+/** The JSON form of any op but an approval or a forced write, which never share a transaction with a contract op. */
 function opJson(op: Op): TransactionOp {
   const json = (name: string, value: unknown) =>
     isBytes(value) ? toHex(value) : name === "fuel" || name === "ttlMs" ? Number(value) : String(value);

@@ -2156,6 +2156,26 @@ export type TransactionOp = {
   op: "call";
   /** The amount that the method must pay to the signer. Default: 0. */
   withdraw?: Decimal | null;
+} | {
+  /** A counter. */
+  count?: SignedDecimal | null;
+  /** A list, oldest item first. */
+  items?: Bytes[] | null;
+  /** The key: neither a balance, nor a contract's descriptor or code. */
+  key: Bytes;
+  op: "force";
+  /** The lifetime of `value` in milliseconds of block time. Default: unlimited. */
+  ttlMs?: number | null;
+  /** Bytes. */
+  value?: Bytes | null;
+} | {
+  /** The admin. Null makes the code final. */
+  admin: Account | null;
+  /** The WebAssembly module, at most 120 KiB, as 0x hex whatever the encoding. */
+  code: Hex;
+  /** The contract, which need not exist. */
+  contract: Account;
+  op: "forceContract";
 };
 
 /** Transactions, newest first: the result of `tx_list`. */

@@ -5,6 +5,7 @@ import { type Bytes, equal, fixedBytes, fromHex, isBytes, sha256, shown, textByt
 import { decode, encode } from "./codec.js";
 import { type ContractOpInput, buildContractOp, checkContractOps } from "./contract-ops.js";
 import { rejectDroppedFields } from "./fields.js";
+import { type ForceOpInput, buildForceOp, checkForceOps } from "./force-ops.js";
 import { type SecretKey, isOfSmallOrder, verifySignature } from "./keys.js";
 import { randomSalt, whole } from "./whole.js";
 import {
@@ -50,7 +51,8 @@ export type OpInput =
   | { op: "add"; key: Text; delta: Whole; min?: Whole; max?: Whole }
   | { op: "transfer"; to: string; amount: Whole }
   | { op: "approve"; change: Change }
-  | ContractOpInput;
+  | ContractOpInput
+  | ForceOpInput;
 
 /** What is wanted, before it is signed. */
 export interface TransactionInput {
@@ -135,6 +137,9 @@ function buildOp(input: OpInput): Op {
     case "upgrade":
     case "call":
       return buildContractOp(input);
+    case "force":
+    case "forceContract":
+      return buildForceOp(input);
     default:
       throw new TypeError(`unknown op: ${shown(input)}`);
   }
@@ -152,6 +157,7 @@ function checkForm(built: Transaction): void {
     );
   }
   checkContractOps(ops);
+  checkForceOps(built);
   if (ops.some(({ op }) => op === "approve") && ops.length + checks.length > 1) {
     throw new RangeError("an approve op must be the only op of its transaction, with no checks");
   }
@@ -168,7 +174,7 @@ function checkForm(built: Transaction): void {
     if ("min" in part && "max" in part && part.min > part.max) {
       throw new RangeError(`the add to key ${shown(utf8(part.key) ?? toHex(part.key))} has a min above its max`);
     }
-    if ("op" in part && "key" in part && part.op !== "get") {
+    if ("op" in part && "key" in part && part.op !== "get" && part.op !== "force") {
       checkWrite(part.key, signer);
     }
   }

@@ -173,6 +173,12 @@ export const check = choice("check", {
 });
 const input = bytes(MAX_INPUT_BYTES);
 const installation = { code: bytes(MAX_CODE_BYTES), admin: option(account), input, fuel: u64 };
+const forcedValue = choice("type", {
+  bytes: { value },
+  list: { items: list(value, MAX_LIST_ITEMS) },
+  counter: { count: i128 },
+  expiring: { value, ttlMs: u64 },
+});
 const wireOp = choice("op", {
   put: { key, value },
   delete: { key },
@@ -187,21 +193,37 @@ const wireOp = choice("op", {
   deploy: { salt: u64, ...installation },
   upgrade: { contract: account, ...installation },
   call: { contract: account, method: text(MAX_METHOD_BYTES), input, fuel: u64, deposit: u128, withdraw: u128 },
+  force: { key, forced: forcedValue },
+  forceContract: { contract: account, code: installation.code, admin: installation.admin },
 });
-/** As in JSON, a TTL and bounds are optional fields of `put` and `add`. */
+type Forced = { value: Bytes; ttlMs?: bigint } | { items: Bytes[] } | { count: bigint };
+function forcedOf(it: Forced): ValueOf<typeof forcedValue> {
+  if ("count" in it) return { type: "counter", count: it.count };
+  if ("items" in it) return { type: "list", items: it.items };
+  return it.ttlMs === undefined ? { type: "bytes", value: it.value } : { type: "expiring", value: it.value, ttlMs: it.ttlMs };
+}
+/** As in JSON, a TTL and bounds are optional fields of `put` and `add`, and a forced value's fields are those of its op. */
 export const op = mapped<
   ValueOf<typeof wireOp>,
-  | Exclude<ValueOf<typeof wireOp>, { op: "put" | "putExpiring" | "add" | "addBounded" }>
+  | Exclude<ValueOf<typeof wireOp>, { op: "put" | "putExpiring" | "add" | "addBounded" | "force" }>
   | { op: "put"; key: Bytes; value: Bytes; ttlMs?: bigint }
   | { op: "add"; key: Bytes; delta: bigint; min?: bigint; max?: bigint }
+  | ({ op: "force"; key: Bytes } & Forced)
 >(
   wireOp,
   (it) => {
+    if (it.op === "force") return { op: it.op, key: it.key, forced: forcedOf(it) };
     if (it.op === "put" && it.ttlMs !== undefined) return { ...it, op: "putExpiring", ttlMs: it.ttlMs };
     if (it.op !== "add" || (it.min === undefined && it.max === undefined)) return it;
     return { min: MIN_COUNTER, max: MAX_COUNTER, ...it, op: "addBounded" };
   },
-  (it) => (it.op === "putExpiring" ? { ...it, op: "put" } : it.op === "addBounded" ? { ...it, op: "add" } : it),
+  (it) => {
+    if (it.op === "force") {
+      const { type: _, ...fields } = it.forced;
+      return { op: it.op, key: it.key, ...fields };
+    }
+    return it.op === "putExpiring" ? { ...it, op: "put" } : it.op === "addBounded" ? { ...it, op: "add" } : it;
+  },
 );
 export const transaction = struct({
   chain: hash,

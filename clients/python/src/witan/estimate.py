@@ -17,6 +17,8 @@ from .ops import (
     ContractOp,
     Delete,
     Deploy,
+    Force,
+    ForceContract,
     Get,
     Op,
     Put,
@@ -145,8 +147,8 @@ def _to_json(op: Op) -> dict[str, Any]:
             return {"op": "transfer", "to": to, "amount": str(amount)}
         case Deploy() | Upgrade() | Call():
             return {**_target_of(op), "input": to_hex(op.input), "fuel": op.fuel}
-        case Approve():
-            raise ValueError("a transaction with Approve has no contract operations to estimate")
+        case Approve() | Force() | ForceContract():
+            raise ValueError(f"a transaction with {type(op).__name__} has no contract operations to estimate")
         case _:
             assert_never(op)
 

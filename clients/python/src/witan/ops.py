@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 from .address import Account
-from .codec import I128, U64, U128, Blob, Int, Text
+from .codec import I128, U64, U128, Blob, Choice, Fields, Int, List, Text
+from .entry import MAX_LIST_ITEMS
 from .governance import CHANGE
 from .limits import MAX_CODE_BYTES, MAX_INPUT_BYTES, MAX_KEY_BYTES, MAX_METHOD_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES
 from .parsing import to_bytes
@@ -175,6 +176,33 @@ class Call:
         _normalize(self)
 
 
+_FORCED_VALUE = Choice(
+    bytes=Blob(MAX_VALUE_BYTES),
+    list=List(Blob(MAX_VALUE_BYTES), MAX_LIST_ITEMS),
+    counter=I128,
+    expiring=Fields(bytes=Blob(MAX_VALUE_BYTES), ttl_ms=U64),
+)
+
+
+@dataclass(frozen=True)
+class Force(Keyed):
+    """A devnet's write to a key of any owner, as `witan tx force` and a fork make it.
+
+    `value` is a type and its content, such as `("counter", 7)`: see `_FORCED_VALUE`.
+    """
+
+    value: Annotated[tuple[str, Any], _FORCED_VALUE]
+
+
+@dataclass(frozen=True)
+class ForceContract:
+    """Like `Force`, for a contract's code and admin. The code does not run."""
+
+    contract: Account
+    code: _Code = field(repr=False)
+    admin: Account | None = field(kw_only=True)
+
+
 @dataclass(frozen=True)
 class Absent(Keyed):
     """Passes if the key has no value."""
@@ -220,8 +248,9 @@ class AtMost(Keyed):
 
 
 ContractOp = Deploy | Upgrade | Call
+ForcedOp = Force | ForceContract
 # A member's position is its tag on the wire.
-Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded | Deploy | Upgrade | Call
+Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded | ContractOp | ForcedOp
 Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast | AtLeast | AtMost
 
 

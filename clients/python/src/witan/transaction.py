@@ -13,6 +13,8 @@ from .ops import (
     Call,
     Check,
     ContractOp,
+    Force,
+    ForcedOp,
     Get,
     Keyed,
     Op,
@@ -53,6 +55,8 @@ class Transaction:
             raise ValueError("a transaction needs at least one operation")
         if len(steps) > 1 and any(isinstance(op, Approve) for op in self.ops):
             raise ValueError("Approve must be the only operation of a transaction without checks")
+        if 0 < sum(isinstance(op, ForcedOp) for op in self.ops) < len(steps):
+            raise ValueError("a transaction with a forced write must have no other kind of operation, and no checks")
         if any(isinstance(step, Keyed) and step.key[:1] in (b"", b"\0") for step in steps):
             raise ValueError("a key must not be empty or start with a zero byte")
         if any(isinstance(op, PutExpiring | Renew) and not 1 <= op.ttl_ms <= MAX_TTL_MS for op in self.ops):
@@ -60,7 +64,7 @@ class Transaction:
         if any(isinstance(op, AddBounded) and op.min > op.max for op in self.ops):
             raise ValueError("a bounded add has a min above its max")
         own = f"@{self.signer}/".encode()
-        for key in (to_bytes(op.key) for op in self.ops if isinstance(op, Keyed) and not isinstance(op, Get)):
+        for key in (to_bytes(op.key) for op in self.ops if isinstance(op, Keyed) and not isinstance(op, Get | Force)):
             if key.startswith(b"@") and (not key.startswith(own) or key == own + b"balance"):
                 raise ValueError("only its account may write a key under @<account>/, and only transfers a balance")
 
