@@ -57,7 +57,7 @@ for operator in 0 1; do
 done
 
 # Two files at a time, because those with a network of their own mostly wait.
-TMPDIR=$place WITAN_TESTNET=$place/.witan/local/testnet.json \
+TMPDIR=$place WITAN_BINARY=$witan WITAN_TESTNET=$place/.witan/local/testnet.json \
     sh "$root/scripts/node-test.sh" "$package" --test-concurrency=2 "$package"/build/*.test.js
 
 # The examples, as somebody would follow docs/clients.md: the package that npm packs, in a folder beside the network's.
@@ -78,12 +78,20 @@ npm install --silent --no-audit --no-fund --prefer-offline ./witan-client-*.tgz
 says() {
     pattern=$1
     shift
-    said=$("$@")
+    said=$("$@") || { echo "$said"; exit 1; }
     echo "$said"
     echo "$said" | grep -qx "$pattern" || { echo "$* did not say: $pattern" >&2; exit 1; }
 }
 says "hello at height [0-9]* (trust: quorum)" node example.mjs
 says "hello [0-9]*" "$venv/bin/python" example.py
+
+# The test that the package's README prints, in the same project.
+python3 - "$package/README.md" >counter.test.mjs <<'EOF'
+import re, sys
+print(re.search(r"\n## Testing\n.*?```js\n(.*?)```", open(sys.argv[1]).read(), re.S)[1], end="")
+EOF
+cp "$root/contracts/examples/wasm/counter.wasm" .
+says "# pass 1" env WITAN_BINARY="$witan" node --test --test-timeout=120000 --test-reporter=tap counter.test.mjs
 
 # The Rust program that docs/clients.md names writes, reads, and follows its transaction to the end.
 if [ -n "$hello" ]; then

@@ -7,8 +7,10 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import zlib
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 
@@ -25,6 +27,27 @@ def documented_command(example):
     path = Path(example.__file__).relative_to(REPOSITORY)
     (arguments,) = re.findall(rf"^python {path}(.*)", (REPOSITORY / "docs/clients.md").read_text(), re.MULTILINE)
     return [sys.executable, example.__file__, *shlex.split(arguments, comments=True)]
+
+
+def leftovers(description):
+    """Returns the directory and the running nodes of a temporary network, including nodes that were restarted."""
+    found = [description["dir"]] if os.path.exists(description["dir"]) else []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            if f"--home\0{description['dir']}/".encode() in path.read_bytes():
+                found.append(path.parent.name)
+    return found
+
+
+def assert_removed(description):
+    assert not (found := leftovers(description)), f"left behind: {found}"
+
+
+def wait_until_removed(description):
+    deadline = time.monotonic() + DEADLINE_S
+    while leftovers(description) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    assert_removed(description)
 
 
 class WithNetwork(unittest.TestCase):

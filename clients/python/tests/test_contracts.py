@@ -75,7 +75,7 @@ class ContractsTest(WithUpgradedNetwork):
     def test_the_readme_example_runs(self):
         readme = (REPOSITORY / "clients/python/README.md").read_text()
         first, *others = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
-        (example,) = (each for each in others if "deploy_contract" in each)
+        (example,) = (each for each in others if "token.wasm" in each)
         (self.folder / "contracts").symlink_to(REPOSITORY / "contracts")
         self.command(sys.executable, "-c", first.partition("    client.put")[0] + textwrap.indent(example, "    "))
 

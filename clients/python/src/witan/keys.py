@@ -1,11 +1,12 @@
-"""Ed25519 signatures. Verification follows ZIP-215 as nodes do, which OpenSSL and libsodium do not."""
+"""Ed25519 keys and signatures."""
 
 import secrets
 import struct
 from typing import Literal, Self
 
-from ed25519_zebra import ed_from_seed, ed_sign, ed_verify  # type: ignore[import-untyped]
+from nacl.signing import SigningKey
 
+from . import zip215
 from .address import address_of
 from .codec import Fixed, Tag
 from .parsing import from_hex
@@ -16,11 +17,11 @@ _ROLE = Tag("transaction", "seal")
 class SecretKey:
     """A signing key, from a 32-byte seed or its 0x hex. Its account is `address`."""
 
-    __slots__ = ("_seed", "address", "public_key")
+    __slots__ = ("_key", "address", "public_key")
 
     def __init__(self, seed: bytes | str) -> None:
-        self._seed = Fixed(32).write(from_hex(seed) if isinstance(seed, str) else seed)
-        self.public_key = bytes(ed_from_seed(self._seed)[1])
+        self._key = SigningKey(Fixed(32).write(from_hex(seed) if isinstance(seed, str) else seed))
+        self.public_key = bytes(self._key.verify_key)
         self.address = address_of(self.public_key)
 
     @classmethod
@@ -29,7 +30,7 @@ class SecretKey:
         return cls(secrets.token_bytes(32))
 
     def sign(self, message: bytes) -> bytes:
-        return bytes(ed_sign(self._seed, message))
+        return self._key.sign(message).signature
 
     def __repr__(self) -> str:
         return f"<SecretKey of {self.address}>"
@@ -37,7 +38,7 @@ class SecretKey:
 
 def verify_signature(public_key: bytes, message: bytes, signature: bytes) -> bool:
     """Returns whether a signature is valid under ZIP-215."""
-    return len(public_key) == 32 and len(signature) == 64 and bool(ed_verify(signature, message, public_key))
+    return zip215.verify(public_key, message, signature)
 
 
 def has_small_order(public_key: bytes) -> bool:

@@ -1,0 +1,149 @@
+"""The networks of `witan.testing`."""
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from network import REPOSITORY, assert_removed, leftovers, wait_until_removed
+from witan import Force, ForceContract
+from witan.testing import NetworkError, TemporaryNetwork
+
+HOLD = """
+import json, sys
+from witan.testing import TemporaryNetwork
+network = TemporaryNetwork()
+network.client().put("k", "v")
+print(json.dumps(network.description), flush=True)
+sys.stdin.read()
+"""
+
+
+@pytest.fixture(autouse=True)
+def binary(monkeypatch):
+    monkeypatch.setenv("WITAN_BINARY", os.environ["WITAN"])
+
+
+def script(folder, text):
+    path = folder / "witan"
+    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.chmod(0o755)
+    return path
+
+
+def test_a_network_has_its_options_and_ends_with_a_failing_block():
+    options = {"nodes": 2, "shards": 2, "engine": "raft", "permissioned": True, "args": ["--accounts", "2"]}
+    with pytest.raises(ZeroDivisionError), TemporaryNetwork(**options) as network:
+        assert [group["engine"] for group in network.genesis["groups"]] == ["raft"] * 3
+        assert (len(network.urls), len(network.keys)) == (2, 2)
+        client = network.client(1)
+        assert client.balance(network.keys[1].address) > 0
+        client.put(f"@{network.keys[1].address}/k", "v", ttl=60)
+        with pytest.raises(ValueError, match="no account 2"):
+            network.client(2)
+        assert len(leftovers(network.description)) == 3
+        raise ZeroDivisionError
+    assert_removed(network.description)
+    with pytest.raises(RuntimeError, match="closed"):
+        client.get("k")
+    with pytest.raises(NetworkError, match="stopped"):
+        network.cli("status")
+    network.stop()
+
+
+def test_commands_and_saved_states_ignore_the_callers_settings(monkeypatch):
+    monkeypatch.setenv("WITAN_RPC", "not a URL")
+    monkeypatch.setenv("WITAN_RPC__LISTEN", "not an address")
+    with TemporaryNetwork() as network:
+        client = network.client()
+        network.save("seeded")
+        network.cli("tx", "put", "k", "--value-file", "-", stdin="old")
+        network.save("seeded")
+        client.put("k", "new")
+        network.revert("seeded")
+        assert client.prove("k").entry.value == b"old"
+        assert network.cli("state", "get", "k").endswith("old\n")
+        with pytest.raises(NetworkError, match=r"exited with status 1: .*missing"):
+            network.revert("missing")
+    assert_removed(network.description)
+
+
+def test_the_outcomes_of_a_forks_forced_writes_verify(tmp_path):
+    with TemporaryNetwork() as source:
+        client, snapshot = source.client(), tmp_path / "snapshot"
+        client.put("k", "v")
+        client.deploy_contract((REPOSITORY / "contracts/examples/wasm/counter.wasm").read_bytes(), wait="sealed")
+        source.cli("snapshot", "create", "--home", source.description["nodes"][0]["home"], "--out", snapshot)
+        with TemporaryNetwork(
+            args=["--fork", snapshot, "--fork-genesis", source.directory / "local/genesis.json"]
+        ) as fork:
+            client = fork.client()
+            listed = client.call("tx_list", {"account": fork.keys[0].address})["items"]
+            ops = [op for each in listed for op in client.prove_outcome(each["txId"]).transaction.ops]
+    assert Force("k", ("bytes", b"v")) in ops
+    assert any(isinstance(op, ForceContract) for op in ops)
+
+
+def test_an_async_client_is_closed_whether_its_loop_or_the_network_ends_first():
+    async def used():
+        client = network.async_client()
+        await client.put("k", "v")
+        return client._cluster.nodes[0]._session
+
+    with asyncio.Runner() as runner:
+        with TemporaryNetwork() as network:
+            assert asyncio.run(used()).closed
+            session = runner.run(used())
+            assert not session.closed
+        assert session.closed
+
+
+def test_the_errors_of_a_start_are_passed_on(tmp_path, monkeypatch):
+    with pytest.raises(NetworkError, match="unknown engine"):
+        TemporaryNetwork(engine="none")
+    with pytest.raises(NetworkError, match="status 3 and no network: broken"):
+        TemporaryNetwork(binary=script(tmp_path, "echo broken >&2; exit 3"))
+    with pytest.raises(NetworkError, match=r"within 0\.1 s"):
+        TemporaryNetwork(binary=script(tmp_path, "read line"), timeout=0.1)
+    monkeypatch.delenv("WITAN_BINARY")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    script(tmp_path, """echo '{"error": "from the PATH"}'""")
+    with pytest.raises(NetworkError, match="from the PATH"):
+        TemporaryNetwork()
+    (tmp_path / "witan").unlink()
+    with pytest.raises(NetworkError, match=r"cannot find .* set WITAN_BINARY"):
+        TemporaryNetwork()
+
+
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_a_network_does_not_survive_its_process(is_killed):
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([sys.executable, "-c", HOLD], start_new_session=True, **pipes) as process:
+        description = json.loads(process.stdout.readline())
+        assert len(leftovers(description)) == 2
+        if is_killed:
+            os.killpg(process.pid, signal.SIGKILL)
+    assert process.returncode == (-signal.SIGKILL if is_killed else 0)
+    (wait_until_removed if is_killed else assert_removed)(description)
+
+
+def test_a_network_stops_although_another_process_holds_its_pipe(monkeypatch):
+    started = []
+    popen = subprocess.Popen
+    monkeypatch.setattr(subprocess, "Popen", lambda *a, **k: started.append(popen(*a, **k)) or started[-1])
+    with TemporaryNetwork() as network:
+        copy = os.dup(started[0].stdin.fileno())
+    os.close(copy)
+    assert started[0].returncode == 0
+    assert_removed(network.description)
+
+
+def test_stop_removes_the_nodes_of_a_killed_supervisor(tmp_path):
+    binary = script(tmp_path, f'echo $$ >>{tmp_path}/pids; exec "{os.environ["WITAN"]}" "$@"')
+    with TemporaryNetwork(binary=binary) as network:
+        os.kill(int((tmp_path / "pids").read_text()), signal.SIGKILL)
+    assert_removed(network.description)
