@@ -50,5 +50,5 @@ export WITAN_TESTNET="$place/net/web/testnet.json" WITAN_PICTURES="$place/pictur
 if [ $# = 3 ]; then
     node "$web/soak.mjs" "$3"
 else
-    sh "$root/scripts/node-test.sh" "$web" --test-concurrency=1 explorer.test.mjs contracts.test.mjs proxy.test.mjs
+    sh "$root/scripts/node-test.sh" "$web" --test-concurrency=1 explorer.test.mjs keys.test.mjs engines.test.mjs pace.test.mjs contracts.test.mjs proxy.test.mjs
 fi

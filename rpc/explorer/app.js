@@ -13,6 +13,7 @@ import { Transaction } from "./pages/transaction.js";
 import { Block } from "./pages/block.js";
 import { Account } from "./pages/account.js";
 import { Key } from "./pages/key.js";
+import { Keys } from "./pages/keys.js";
 import { Validators } from "./pages/validators.js";
 import { Membership } from "./pages/membership.js";
 import { Slots } from "./pages/slots.js";
@@ -23,6 +24,7 @@ import { Search } from "./pages/search.js";
 
 const TABS = [
   ["", "Overview", Overview],
+  ["keys", "Keys", Keys],
   ["validators", "Validators", Validators],
   ["membership", "Membership", Membership],
   ["slots", "Slots", Slots],
@@ -41,7 +43,8 @@ const PAGES = new Map([
 
 /** What the address names: a page, and what it is about. */
 function place() {
-  const [page = "", ...rest] = location.hash.replace(/^#\/?/, "").split("/");
+  const [path, query = ""] = location.hash.replace(/^#\/?/, "").split("?");
+  const [page = "", ...rest] = path.split("/");
   const decoded = rest.map((part) => {
     try {
       return decodeURIComponent(part);
@@ -49,7 +52,7 @@ function place() {
       return part;
     }
   });
-  return { page, about: decoded };
+  return { page, about: decoded, query };
 }
 
 function usePlace() {
@@ -97,7 +100,7 @@ function SearchBox() {
   };
   return html`<form class="search" role="search" onSubmit=${search}>
     <input ref=${box} type="search" name="q" autocomplete="off" spellcheck=${false} maxlength="600" data-testid="search"
-      placeholder="Transaction, key, account, height or group:height" aria-label="Search for a transaction, key, account or block"
+      placeholder="Transaction, key, prefix, account or block" aria-label="Search for a transaction, key, account or block"
       onKeyDown=${(event) => event.key === "Escape" && event.target.blur()} />
     <kbd aria-hidden="true">/</kbd>
     ${state.error && html`<${Failure} error=${state.error} />`}
@@ -132,7 +135,7 @@ function TokenForm() {
   };
   return html`<div class="veil"><form class="card token" onSubmit=${give} data-testid="token-form">
     <header><h2>This node requires a token</h2></header>
-    <p>Enter a bearer token with the read scope; most pages need one without prefixes. It is stored only in this browser tab, and sent only to this node.</p>
+    <p>Enter a bearer token with the read scope; a token with prefixes can browse its keys, but most other pages need one without. It is stored only in this browser tab, and sent only to this node.</p>
     <label>Token <input type="password" autocomplete="off" value=${text} onInput=${(event) => setText(event.target.value)} autofocus data-testid="token" /></label>
     <button type="submit" class="main">Continue</button>
   </form></div>`;
@@ -177,7 +180,7 @@ function Foot() {
 }
 
 function App() {
-  const { page, about } = usePlace();
+  const { page, about, query } = usePlace();
   const isLocked = useStore(locked);
   // Any page may show names from an epoch that is still loading.
   useStore(epochsLoaded);
@@ -185,7 +188,7 @@ function App() {
   return html`<a class="skip" href="#main" onClick=${(event) => { event.preventDefault(); document.querySelector("main").focus(); }}>Skip to content</a>
     <${Head} page=${page} />
     <main tabindex="-1" data-testid=${`page-${page || "overview"}`}>
-      ${Page ? html`<${Page} key=${[isLocked, page, ...about].join("/")} about=${about} />` : html`<p class="empty">Page not found. Choose one of the tabs above.</p>`}
+      ${Page ? html`<${Page} key=${[isLocked, page, query, ...about].join("/")} about=${about} query=${query} />` : html`<p class="empty">Page not found. Choose one of the tabs above.</p>`}
     </main>
     <${Foot} />
     ${isLocked && html`<${TokenForm} />`}`;

@@ -1,5 +1,6 @@
 // Configuration changes in words. The results are plain strings, because validator names come from users.
 
+import { memberName } from "./epochs.js";
 import { listed, number, plural, readable, short, slotCount } from "./format.js";
 
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").Action} Action */
@@ -56,6 +57,9 @@ export function describeAction(action, validators) {
       return `${action.allowed ? "Admit" : "Remove"} follower ${short(action.node)}`;
     case "enrol":
       return `Request a vote in ${groupName(action.group)} after epoch ${action.epoch}`;
+    case "suspect":
+      // The suspects are indices into the shard's committee, not places.
+      return `Report ${listed(action.suspects.map((index) => memberName(action, index)))} as failed in view ${action.view} of ${groupName(action.group)}`;
     case "moveSlots":
       return `Move ${moved(action.ranges)}`;
     case "cancelMove":

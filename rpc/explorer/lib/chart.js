@@ -25,7 +25,15 @@ function useScheme() {
   return count;
 }
 
-function options(width, series, show, bars) {
+/** Whole powers of ten around the values, from 10 to 1,000 at least. */
+function decades(_plot, low, high) {
+  const power = (value, round) => 10 ** round(Math.log10(value));
+  return [power(Math.max(1, Math.min(low ?? 10, 10)), Math.floor), power(Math.max(high ?? 0, 999), Math.ceil)];
+}
+
+const powersOfTen = (_plot, _axis, low, high) => Array.from({ length: Math.round(Math.log10(high / low)) + 1 }, (_, power) => low * 10 ** power);
+
+function options(width, series, show, bars, log) {
   const [ink, grid] = [colour("--faint"), colour("--line")];
   const axis = { stroke: ink, font: "11px system-ui", grid: { stroke: grid, width: 1 }, ticks: { stroke: grid, width: 1, size: 4 } };
   return {
@@ -35,25 +43,26 @@ function options(width, series, show, bars) {
     padding: [8, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, points: { size: 6 } },
-    scales: { y: { range: (_plot, _low, high) => [0, Math.max(high * 1.1, 1)] } },
+    scales: { y: log ? { distr: 3, range: decades, clamp: 1 } : { range: (_plot, _low, high) => [0, Math.max(high * 1.1, 1)] } },
     axes: [
       { ...axis, space: 70, size: 30, values: (_plot, splits) => splits.map((at) => new Date(at * 1000).toLocaleTimeString("en-GB")) },
-      { ...axis, size: 56, incrs: STEPS, values: (_plot, splits) => splits.map(show) },
+      { ...axis, size: 56, ...(log ? { splits: powersOfTen, filter: (_plot, splits) => splits } : { incrs: STEPS }), values: (_plot, splits) => splits.map(show) },
     ],
-    series: [{}, ...series.map(({ token, label }) => ({
+    series: [{}, ...series.map(({ token, label, rings }) => ({
       label,
       stroke: colour(token),
       fill: bars ? colour(`${token}-soft`) : undefined,
       width: 1.6,
-      spanGaps: true,
-      points: bars ? { show: false } : { size: 4 },
-      paths: bars ? uPlot.paths.stepped({ align: 1 }) : undefined,
+      spanGaps: bars,
+      // A value between two gaps has no line.
+      points: rings ? { show: true, size: 5, width: 1, fill: colour("--card") } : { show: !bars, size: 3, width: 0, fill: colour(token) },
+      paths: bars ? uPlot.paths.stepped({ align: 1 }) : rings ? () => null : undefined,
     }))],
   };
 }
 
-/** `data` is [times in seconds, values of each series]; `series` are { token, label }, and `show` writes a value. */
-export function Chart({ data, series, show, label, bars = false, testid }) {
+/** `data` is [times in seconds, values of each series]; `series` are { token, label, rings }, and `show` writes a value. Series of `rings` have no line, and share one legend. */
+export function Chart({ data, series, show, label, bars = false, log = false, testid }) {
   const place = useRef(null);
   const plot = useRef(null);
   const scheme = useScheme();
@@ -61,7 +70,7 @@ export function Chart({ data, series, show, label, bars = false, testid }) {
   useEffect(() => {
     const node = place.current;
     const width = () => Math.max(120, node.clientWidth);
-    plot.current = new uPlot(options(width(), series, show, bars), data, node);
+    plot.current = new uPlot(options(width(), series, show, bars, log), data, node);
     const sizes = new ResizeObserver(() => plot.current?.setSize({ width: width(), height: HEIGHT }));
     sizes.observe(node);
     return () => {
@@ -73,8 +82,10 @@ export function Chart({ data, series, show, label, bars = false, testid }) {
   useEffect(() => {
     plot.current?.setData(data);
   }, [data]);
+  const ringed = series.find(({ rings }) => rings);
   return html`<figure class="chart" data-testid=${testid}>
     <div ref=${place} role="img" aria-label=${label}></div>
-    <figcaption>${series.map(({ token, label: name }) => html`<span key=${name} class=${`key ${token.slice(2)}`}><i></i>${name}</span>`)}</figcaption>
+    <figcaption>${series.filter(({ rings }) => !rings).map(({ token, label: name }) => html`<span key=${name} class=${`key ${token.slice(2)}`}><i></i>${name}</span>`)}
+      ${ringed && html`<span class="key ring"><i></i>${ringed.label}</span>`}</figcaption>
   </figure>`;
 }

@@ -42,7 +42,9 @@ export async function committees(groups, signal) {
   // Whom a fault cuts off from this node runs as before.
   if (!isBusy() && !faults.items?.length) running = new Set(all.filter(({ connected }) => connected).map(({ nodeId }) => nodeId));
   const runs = ({ nodeId }) => running?.has(nodeId) ?? true;
-  return sets.map((set) => ({ ...set, validators: set.validators.map((one) => ({ ...one, runs: runs(one) })) }));
+  const viewOf = async ({ group, faults: model }) => (model === "crash-failover" ? (await call("consensus_status", { group }, { signal })).viewMembers : undefined);
+  const views = await Promise.all(sets.map(viewOf));
+  return sets.map((set, at) => ({ ...set, viewMembers: views[at], validators: set.validators.map((one) => ({ ...one, runs: runs(one) })) }));
 }
 
 async function heights() {
@@ -60,7 +62,7 @@ export async function run(kind, values, seconds) {
   try {
     const status = await call("node_status");
     const sets = await committees(status.groups.map(({ group }) => group));
-    const expected = sets.map((set) => theory(kind, set, status.nodeId));
+    const expected = sets.map((set) => theory(kind, set, status.nodeId, sets));
     change({ expected, parameters: await parameters() });
     const offsetMs = clockOffset();
     // Joiners are in no committee yet, but they relay blocks too.

@@ -1,6 +1,6 @@
 // The faults that the page can stage on its node, and what theory expects of each. A kind is one row of the table.
 
-import { plural } from "./format.js";
+import { tolerance } from "./engines.js";
 
 /**
  * What of the node the others miss while a fault lasts:
@@ -76,12 +76,8 @@ export const KINDS = [
 
 export const kindOf = (id) => KINDS.find((kind) => kind.id === id);
 
-/**
- * What theory expects in a group, whose members are `set` (see `committees`), while the fault is staged on node `me`:
- * { group, goesOn: true | false | undefined, self, quorum, left, text, fork }.
- */
-export function theory(kind, set, me) {
-  const { group, quorum, validators, maxFaulty, faults } = set;
+/** Whether a group that decides by quorum goes on, why, and whether this node decides alone. */
+function byQuorum(kind, { quorum, validators }, me) {
   const isMember = validators.some(({ nodeId }) => nodeId === me);
   const others = validators.filter(({ nodeId, runs }) => runs && nodeId !== me).length;
   const without = others >= quorum;
@@ -91,9 +87,32 @@ export function theory(kind, set, me) {
   // A group of this node alone goes on whatever happens to its links.
   const single = isMember && validators.length === 1;
   const goesOn = without || (single && all) ? true : kind.misses === "pace" ? (all ? undefined : false) : false;
+  return { goesOn, size: single ? "this node is the only member" : alone, single };
+}
+
+/** The same under primary-backup, where a block needs every member of the view, and only the root group can change the view. */
+function byFailover(kind, { validators, viewMembers }, me, root) {
+  const view = validators.filter(({ index }) => viewMembers?.includes(index) ?? true);
+  const others = view.filter(({ nodeId }) => nodeId !== me);
+  if (others.length === 0) return { goesOn: true, size: "this node is the only member of the view", single: true };
+  if (!others.some(({ runs }) => runs)) return { goesOn: kind.misses === "pace" && others.length < view.length ? undefined : false, size: "no other member of the view is running" };
+  if (others.length === view.length) return { goesOn: true, size: "this node is not in the view" };
+  if (kind.misses === "pace") return { goesOn: undefined, size: "every block waits for this node, unless the root group removes it from the view" };
+  const rootGoesOn = root && byQuorum(kind, root, me);
+  if (!rootGoesOn?.goesOn || rootGoesOn.single) return { goesOn: false, size: "every block waits for this node, and the root group has no quorum to remove it from the view" };
+  if (kind.id === "deaf") return { goesOn: undefined, size: "this node can still send, so the other members may not suspect it, and it may report them first" };
+  return { goesOn: true, size: "another member reports this node, and the root group names a view without it" };
+}
+
+/**
+ * What theory expects in a group, whose members are `set`, one of `sets` (see `committees`), while the fault is staged on node `me`:
+ * { group, goesOn: true | false | undefined, self, size, fork }.
+ */
+export function theory(kind, set, me, sets) {
+  const { group, validators, faults } = set;
+  const { goesOn, size, single } = faults === "crash-failover" ? byFailover(kind, set, me, sets.find((one) => one.group === 0)) : byQuorum(kind, set, me);
   const self = kind.self === "halts" && single ? "follows" : kind.self;
-  const withstood = `it tolerates ${faults === "byzantine" ? plural(maxFaulty, "Byzantine member") : plural(maxFaulty, "crash", "crashes")}`;
-  return { group, goesOn, self, quorum, left: others, size: alone, fork: `No, unless members are Byzantine: network, disk and clock faults alone never cause a fork. The group has ${validators.length} members, and ${withstood}.` };
+  return { group, goesOn, self, size, fork: `No, unless members are Byzantine: network, disk and clock faults alone never cause a fork. The group tolerates ${tolerance(faults, validators.length).what}.` };
 }
 
 export const GOES_ON = { true: "continues", false: "halts", undefined: "may be slow, or halt" };

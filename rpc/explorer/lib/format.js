@@ -36,6 +36,12 @@ export function span(ms) {
   return `${(ms / 1000).toFixed(ms < 10_000 ? 2 : 1)} s`;
 }
 
+/** A duration as a whole number of a fitting unit. */
+export function roughSpan(ms) {
+  const [size, unit] = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"]].find(([size]) => ms >= 2 * size) ?? (ms < 1000 ? [1, "ms"] : [1000, "s"]);
+  return `${number(ms / size)} ${unit}`;
+}
+
 /** A TTL in the largest unit that shows it exactly. */
 export function ttl(ms) {
   const [size, unit] = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"], [1000, "s"]].find(([size]) => ms % size === 0) ?? [1, "ms"];
@@ -71,7 +77,7 @@ export const clip = (text, most = 160) => (text.length > most ? `${text.slice(0,
 export const plural = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
 
 /** Names in a row: a, b and c. */
-export const listed = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);
+export const listed = (names, last = "and") => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} ${last} ${names.at(-1)}`);
 
 export const slotCount = (ranges) => ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 

@@ -2,6 +2,7 @@
 
 import { SubscriptionError } from "../vendor/witan-client.js";
 import { call, calls, canSubscribe, locked, subscribe } from "./api.js";
+import { Pauses } from "./pauses.js";
 import { Seconds } from "./rates.js";
 import { store } from "./store.js";
 
@@ -13,6 +14,8 @@ const SEED = 120;
 const LOOK_MS = 1000;
 /** What is drawn changes no more often than this, however many blocks come. */
 const DRAW_MS = 250;
+/** The parameters are read again after this many looks. */
+const PARAMETER_LOOKS = 10;
 const MIN_PAUSE_MS = 500;
 const MAX_PAUSE_MS = 10_000;
 /** Blocks that one look asks for of a group; where more were made, the page goes on with the newest. */
@@ -27,6 +30,26 @@ export const live = store({ how: "waiting", groups: new Map(), seconds: new Map(
 
 /** Counts the blocks that did not continue the known chain. What is cached by height or epoch may be abandoned then. */
 export const breaks = store(0);
+
+/** The parameters in force. They are known before the first status. */
+let parameters;
+/** The pauses of each hosted group. */
+let pauses = new Map();
+
+/** For how long a group has had no block, if its next one is overdue. */
+export function stalledForMs(group) {
+  const last = live.get().groups.get(group)?.[0];
+  return last?.height > 0 && pauses.get(group)?.isStalled(parameters) ? Date.now() - clockOffset() - last.timeMs : undefined;
+}
+
+function notePauses(groups) {
+  pauses = new Map(groups.map(({ group }) => [group, pauses.get(group) ?? new Pauses()]));
+  for (const one of groups) {
+    pauses.get(one.group).observe(one, performance.now());
+    const lastedMs = stalledForMs(one.group);
+    if (lastedMs !== undefined) live.get().seconds.get(one.group).addStall(Date.now() - clockOffset(), lastedMs);
+  }
+}
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const seen = () => new Promise((resolve) => {
@@ -63,10 +86,14 @@ function take(group, blocks, isNews) {
       [kept, counted] = [[], new Seconds()];
       breaks.set(breaks.get() + 1);
     }
-    const { blockId, epoch, height, timeMs, txCount, proposer, parent } = block;
+    const { blockId, epoch, height, timeMs, txCount, proposer, parent, tag } = block;
     const delayMs = isNews ? Date.now() - timeMs : undefined;
-    counted.add(block, kept[0] && timeMs - kept[0].timeMs, delayMs);
-    kept = [{ group, blockId, epoch, height, timeMs, txCount, proposer, parent, delayMs }, ...kept].slice(0, MAX_BLOCKS);
+    // Block 0 has the time of genesis, which may be long before the network started.
+    const intervalMs = kept[0]?.height > 0 ? timeMs - kept[0].timeMs : undefined;
+    const wasIdle = intervalMs !== undefined && (pauses.get(group) ?? new Pauses()).wasIdle(kept[0], block, parameters);
+    const taken = { group, blockId, epoch, height, timeMs, txCount, proposer, parent, tag, intervalMs, wasIdle, delayMs };
+    counted.add(taken);
+    kept = [taken, ...kept].slice(0, MAX_BLOCKS);
   }
   groups.set(group, kept);
   seconds.set(group, counted);
@@ -138,14 +165,21 @@ async function followForever() {
   }
 }
 
+/** A token with prefixes may not read the configuration. Genesis stands in, without its idle interval, which may have been raised. */
+const loadParameters = () => call("chain_getConfiguration").then((now) => now.parameters,
+  () => parameters ?? { ...network.get().genesis.parameters, idleIntervalMs: Infinity });
+
 async function lookForever() {
-  for (;;) {
+  for (let looks = 0; ; ) {
     await seen();
     const began = performance.now();
     try {
       if (network.get() === undefined) network.set(await call("chain_getGenesis"));
+      if (looks % PARAMETER_LOOKS === 0) parameters = await loadParameters();
       const asked = performance.now();
       const data = await call("node_status");
+      looks += 1;
+      notePauses(data.groups);
       status.set({ data, roundTripMs: performance.now() - asked });
     } catch (error) {
       status.set({ data: status.get().data, error });

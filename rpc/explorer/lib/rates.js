@@ -7,6 +7,9 @@ const LATELY = 10;
 /** The seconds that are kept of each group. */
 const MAX_SECONDS = WINDOW + 30;
 
+/** An interval above this is plotted as it is, and not as part of a mean. */
+const LONG_MS = 1000;
+
 /** What the blocks of one group come to in each of the newest seconds. */
 export class Seconds {
   #all = new Map();
@@ -14,14 +17,25 @@ export class Seconds {
   #since = Number.POSITIVE_INFINITY;
 
   /** Counts a block, with its interval and delay in milliseconds where they are known. */
-  add({ timeMs, txCount, height }, intervalMs, delayMs) {
+  add({ timeMs, txCount, height, intervalMs, wasIdle, delayMs }) {
     const second = Math.floor(timeMs / 1000);
     // Before a chain's first blocks there was nothing; before any other one that is known, nothing is known.
     this.#since = Math.min(this.#since, height <= 1 ? 0 : second);
-    const kept = this.#all.get(second) ?? { transactions: 0, intervals: 0, intervalMs: 0, delays: 0, delayMs: 0 };
+    const kept = this.#at(second);
     kept.transactions += txCount;
-    if (intervalMs !== undefined) [kept.intervals, kept.intervalMs] = [kept.intervals + 1, kept.intervalMs + intervalMs];
+    if (wasIdle) kept.idleMs = Math.max(kept.idleMs, intervalMs);
+    else if (intervalMs !== undefined) [kept.intervals, kept.intervalMs, kept.longestMs] = [kept.intervals + 1, kept.intervalMs + intervalMs, Math.max(kept.longestMs, intervalMs)];
     if (delayMs !== undefined) [kept.delays, kept.delayMs] = [kept.delays + 1, kept.delayMs + delayMs];
+  }
+
+  /** Notes that the next block is overdue. That block may carry a time from before the stall, and so leave no long interval. */
+  addStall(timeMs, lastedMs) {
+    const kept = this.#at(Math.floor(timeMs / 1000));
+    kept.longestMs = Math.max(kept.longestMs, lastedMs);
+  }
+
+  #at(second) {
+    const kept = this.#all.get(second) ?? { transactions: 0, intervals: 0, intervalMs: 0, longestMs: 0, idleMs: null, delays: 0, delayMs: 0 };
     this.#all.set(second, kept);
     // In the order in which they came, which is the order of time but for what is late.
     for (const oldest of this.#all.keys()) {
@@ -29,26 +43,36 @@ export class Seconds {
       this.#all.delete(oldest);
       this.#since = Math.max(this.#since, oldest + 1);
     }
+    return kept;
   }
 
   transactions(second) {
     return second < this.#since ? null : (this.#all.get(second)?.transactions ?? 0);
   }
 
+  /** The mean interval without idle gaps. Null breaks a plot's line where the group was idle; undefined does not. */
   interval(second) {
     const kept = this.#all.get(second);
-    return kept === undefined || kept.intervals === 0 ? null : kept.intervalMs / kept.intervals;
+    // The quick blocks after a stall must not average it away.
+    if (kept?.longestMs > LONG_MS) return kept.longestMs;
+    if (kept?.intervals > 0) return kept.intervalMs / kept.intervals;
+    return this.idle(second) === null && this.idle(second + 1) === null ? undefined : null;
+  }
+
+  /** The idle gap that ended in a second. */
+  idle(second) {
+    return this.#all.get(second)?.idleMs ?? null;
   }
 
   delay(second) {
     const kept = this.#all.get(second);
-    return kept === undefined || kept.delays === 0 ? null : kept.delayMs / kept.delays;
+    return kept === undefined || kept.delays === 0 ? undefined : kept.delayMs / kept.delays;
   }
 }
 
 /**
  * The seconds that ended by `nowMs` in the form that plots take, times in seconds and then one list a group: transactions, and means
- * of block intervals and of delays (milliseconds).
+ * of block intervals and of delays (milliseconds). The intervals are followed by one list a group of idle gaps.
  */
 export function series(seconds, ids, nowMs) {
   const first = Math.floor(nowMs / 1000) - WINDOW;
@@ -57,7 +81,7 @@ export function series(seconds, ids, nowMs) {
   const lines = (of) => [times, ...ids.map((id) => times.map((second) => of(seconds.get(id) ?? none, second)))];
   return {
     transactions: lines((group, second) => group.transactions(second)),
-    intervals: lines((group, second) => group.interval(second)),
+    intervals: [...lines((group, second) => group.interval(second)), ...lines((group, second) => group.idle(second)).slice(1)],
     delays: lines((group, second) => group.delay(second)),
   };
 }
@@ -75,11 +99,11 @@ export function percentile(values, of) {
   return sorted[Math.min(sorted.length - 1, Math.floor(of * sorted.length))];
 }
 
-/** What the newest blocks of a group say of its pace. */
+/** What the newest blocks of a group say of its pace. Idle gaps do not count. */
 export function pace(blocks) {
   const recent = blocks.slice(0, 100);
   const delays = recent.map(({ delayMs }) => delayMs).filter((delay) => delay !== undefined);
-  const gaps = recent.slice(0, -1).map(({ timeMs }, at) => timeMs - recent[at + 1].timeMs);
+  const gaps = recent.filter(({ intervalMs, wasIdle }) => intervalMs !== undefined && !wasIdle).map(({ intervalMs }) => intervalMs);
   return {
     median: percentile(gaps, 0.5),
     high: percentile(gaps, 0.95),

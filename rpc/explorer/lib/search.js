@@ -2,14 +2,13 @@
 
 import { calls } from "./api.js";
 import { hexOf } from "./format.js";
+import { fitsKey, keysHref } from "./prefixes.js";
 
 const ID = /^(0x)?[0-9a-f]{64}$/i;
 const HEX = /^0x([0-9a-f]{2}){1,256}$/i;
 const ACCOUNT = /^witan1[02-9ac-hj-np-z]{50,70}$/;
 const PLACE = /^(?:group\s*)?(\d{1,9})\s*[:/]\s*(\d{1,15})$/i;
 const HEIGHT = /^\d{1,15}$/;
-/** The most bytes of a key. */
-const MAX_KEY = 256;
 
 /** Each kind of thing: where its page is, and what asks the node for it. */
 const KINDS = {
@@ -37,19 +36,33 @@ export function meanings(text, groups) {
   }
   if (HEX.test(query)) add("key", `key with the bytes ${query}`, query.toLowerCase());
   const hex = hexOf(query);
-  if ((hex.length - 2) / 2 <= MAX_KEY) add("key", `key “${query}”`, hex);
+  if (fitsKey(hex)) add("key", `key “${query}”`, hex);
   return found;
 }
 
-const isThere = (answer) => !(answer instanceof Error) && answer.status !== "unknown" && answer.value !== null;
+/** The key listings that a text can mean: { kind, label, href }. */
+export function prefixes(text) {
+  const query = text.trim();
+  const readings = [[HEX.test(query) && query.toLowerCase(), `the bytes ${query}`], [query !== "" && hexOf(query), `“${query}”`]];
+  return readings.filter(([hex]) => hex && fitsKey(hex)).map(([hex, name]) => ({ kind: "prefix", label: `keys that start with ${name}`, href: keysHref(hex) }));
+}
 
-/** Where a search leads: to the one thing that it means, or that there is of what it can mean; else to a page that lists all. */
+/** Why an answer shows nothing, if so. */
+function absence(answer) {
+  if (answer instanceof Error) return answer.message;
+  if (answer.status === "unknown") return "not found; it may be new, expired or from another network";
+  return answer.value === null ? "absent" : undefined;
+}
+
+/** Adds to each meaning whether it `exists`, and a `note` if it does not. */
+export async function lookUp(found, signal) {
+  const answers = await calls(found.map(({ method, params }) => ({ method, params })), { signal });
+  return answers.map(absence).map((note, at) => ({ ...found[at], exists: note === undefined, note }));
+}
+
+/** Where a search leads: to the one thing that there is of what it can mean; else to a page that lists all. */
 export async function destination(text, groups) {
   if (text.trim() === "") return undefined;
-  let found = meanings(text, groups);
-  if (found.length > 1) {
-    const answers = await calls(found.map(({ method, params }) => ({ method, params })));
-    found = found.filter((_, at) => isThere(answers[at]));
-  }
+  const found = (await lookUp(meanings(text, groups))).filter(({ exists }) => exists);
   return found.length === 1 ? found[0].href : `#/search/${encodeURIComponent(text.trim())}`;
 }

@@ -2,6 +2,7 @@
 
 import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 import { told } from "./api.js";
+import { tolerance } from "./engines.js";
 import { clip, date, number, plural, readable, short, shortAccount, textOf } from "./format.js";
 
 export function Copy({ text }) {
@@ -38,23 +39,30 @@ export function KeyName({ hex }) {
 }
 
 /** The beginning of a text, and all of it once that is asked for. */
-function Long({ text, most }) {
+function Long({ text, most, isHex }) {
   const [isWhole, setWhole] = useState(false);
-  if (isWhole || text.length <= most) return html`<code class="value">${text}</code>`;
-  return html`<code class="value">${clip(text, most)}</code> <button type="button" onClick=${() => setWhole(true)}>show all ${number(text.length)} characters</button>`;
+  const kind = isHex ? "value hex" : "value";
+  if (isWhole || text.length <= most) return html`<code class=${kind}>${text}</code>`;
+  return html`<code class=${kind}>${clip(text, most)}</code> <button type="button" onClick=${() => setWhole(true)}>show all ${number(text.length)} characters</button>`;
+}
+
+/** Bytes as text if they are text, and otherwise, or with `asHex`, in hex. */
+function Bytes({ hex, most, asHex }) {
+  if (hex === "0x") return html`<span class="faint">empty</span>`;
+  const text = asHex ? undefined : textOf(hex, true);
+  return html`<${Long} text=${text ?? hex} most=${most} isHex=${text === undefined} />`;
 }
 
 /** A value as a node answers it in hex: bytes, a list of bytes, or decimal text. */
-export function Value({ type, value, most = 400 }) {
+export function Value({ type, value, most = 400, asHex = false }) {
   const [items, setItems] = useState(50);
   if (value === null || value === undefined) return html`<span class="faint">nothing</span>`;
   if (Array.isArray(value)) {
     const before = Math.max(0, value.length - items);
     return html`<span class="list">${before > 0 && html`<button type="button" onClick=${() => setItems(Infinity)}>show ${plural(before, "earlier item")}</button>`}
-      ${value.slice(before).map((item, at) => html`<${Long} key=${before + at} text=${textOf(item, true) ?? item} most=${most} />`)}</span>`;
+      ${value.slice(before).map((item, at) => html`<${Bytes} key=${before + at} hex=${item} most=${most} asHex=${asHex} />`)}</span>`;
   }
-  const text = type === "bytes" ? textOf(value, true) : value;
-  return html`<${Long} text=${text ?? value} most=${most} />${text === undefined && value !== "0x" && html`<span class="faint"> hex</span>`}`;
+  return type === "bytes" ? html`<${Bytes} hex=${value} most=${most} asHex=${asHex} />` : html`<${Long} text=${value} most=${most} />`;
 }
 
 export const Badge = ({ kind = "plain", children, title, testid }) =>
@@ -68,10 +76,11 @@ export const outOfTouchRow = ({ outOfTouch }) =>
 export const Group = ({ id }) =>
   html`<span class=${`group g${id % 8}`}><i></i>${id === 0 ? "root" : `group ${id}`}</span>`;
 
-/** An engine with what its members may do wrong: whoever reads that a group runs it has to see what that trusts. */
-export const Engine = ({ engine, faults }) =>
-  html`<span class="engine">${engine} <${Badge} kind=${faults === "byzantine" ? "plain" : "warn"}
-    title=${faults === "byzantine" ? "tolerates Byzantine members" : "tolerates only crash faults"}>${faults}</${Badge}></span>`;
+/** An engine, with the faults that a group of `size` members tolerates under it. */
+export function Engine({ engine, faults, size }) {
+  const { what, detail } = tolerance(faults, size);
+  return html`<span class="engine">${engine} <${Badge} title=${detail}>tolerates ${what}</${Badge}></span>`;
+}
 
 export function Card({ title, side, children, testid, wide = false }) {
   return html`<section class=${wide ? "card wide" : "card"} data-testid=${testid}>
@@ -84,10 +93,10 @@ export const Facts = ({ rows, testid }) => html`<dl class="facts" data-testid=${
   ${rows.filter(Boolean).map(([name, value]) => html`<div key=${name}><dt>${name}</dt><dd>${value}</dd></div>`)}
 </dl>`;
 
-/** Rows under headings; on narrow screens it scrolls in itself. */
-export function Table({ head, rows, empty = "Nothing yet.", testid, keys }) {
+/** Rows under headings; on narrow screens it scrolls in itself, or with `stacks` wraps each row. */
+export function Table({ head, rows, empty = "Nothing yet.", testid, keys, stacks = false }) {
   if (rows.length === 0) return html`<p class="empty">${empty}</p>`;
-  return html`<div class="scroll" tabindex="0" role="region" aria-label="table"><table data-testid=${testid}>
+  return html`<div class=${stacks ? "scroll stacks" : "scroll"} tabindex="0" role="region" aria-label="table"><table data-testid=${testid}>
     <thead><tr>${head.map((name) => html`<th scope="col">${name}</th>`)}</tr></thead>
     <tbody>${rows.map((row, at) => html`<tr key=${keys?.[at] ?? at}>${row.map((cell) => html`<td>${cell}</td>`)}</tr>`)}</tbody>
   </table></div>`;

@@ -63,7 +63,7 @@ export function Block({ about: [group, height] }) {
           ["Block time", html`<span class="num">${date(block.timeMs)}</span>`],
           ["Proposer", memberName(block, block.proposer)],
           ["Epoch", number(block.epoch)],
-          epoch && ["Engine", html`<${Engine} ...${epoch} />`],
+          epoch && ["Engine", html`<${Engine} ...${epoch} size=${epoch.members.length} />`],
           ["Tag", html`<span class="num" title="HotStuff's round, Raft's term, otherwise 0">${number(block.tag)}</span>`],
           ["Payload root", html`<${Name} of=${block.payloadRoot} />`],
         ]} />

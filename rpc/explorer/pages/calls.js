@@ -14,7 +14,7 @@ export const isContractOp = ({ op }) => ["deploy", "upgrade", "call"].includes(o
 /** Whether a receipt's read holds a contract op's result. A plain get of the same key has no value. */
 export const isCallResult = ({ key, value }) => key.startsWith(RESULT_PREFIX) && value !== null;
 
-export const Payload = ({ hex }) => (hex === "0x" ? html`<span class="faint">empty</span>` : html`<${Value} type="bytes" value=${hex} most=${162} />`);
+export const Payload = ({ hex }) => html`<${Value} type="bytes" value=${hex} most=${162} />`;
 
 export const codeRow = (hash, bytes) => ["Code", html`<${Name} of=${hash} testid="code-hash" /> <span class="faint num">${plural(bytes, "byte")}</span>`];
 
@@ -33,6 +33,12 @@ export function contractOpCells(op, signer) {
     ["Fuel limit", html`<span class="num">${number(op.fuel)}</span>`],
   ];
   return [html`<${AccountName} account=${op.contract ?? contractAddress(signer, op.salt)} />`, html`<${Facts} rows=${rows} />`];
+}
+
+/** The target and the details of a forced contract, which does not run and so has no result. */
+export function forcedContractCells({ contract, code, admin }) {
+  const bytes = fromHex(code);
+  return [html`<${AccountName} account=${contract} />`, html`<${Facts} rows=${[codeRow(codeHash(bytes), bytes.length), adminRow(admin)]} />`];
 }
 
 export const FailedCall = ({ failure: { op, cause, message } }) =>

@@ -2,9 +2,10 @@
 
 import { html } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
+import { leaderTitle, viewName } from "../lib/engines.js";
 import { memberName } from "../lib/epochs.js";
 import { listed, number, span } from "../lib/format.js";
-import { network, status } from "../lib/live.js";
+import { groupStatus, network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, Badge, BlockRef, Card, Engine, Facts, Failure, Group, Heading } from "../lib/ui.js";
 
@@ -28,12 +29,12 @@ function Steps({ one }) {
 
 function GroupConsensus({ one, explained }) {
   if (one instanceof Error) return html`<${Failure} error=${one} />`;
-  return html`<${Card} title=${html`<${Group} id=${one.group} />`} side=${html`<${Engine} ...${one} />`} testid=${`consensus-${one.group}`}>
+  return html`<${Card} title=${html`<${Group} id=${one.group} />`} side=${html`<${Engine} ...${one} size=${groupStatus(one.group)?.validators} />`} testid=${`consensus-${one.group}`}>
     <${Steps} one=${one} />
     <${Facts} rows=${[
-      [{ raft: "Term", paxos: "Ballot" }[one.engine] ?? "View", html`<span class="num">${number(one.view)}</span>`],
+      [viewName(one.engine), html`<span class="num">${number(one.view)}</span>`],
       one.viewMembers && ["Members of the view", listed(one.viewMembers.map((index) => memberName(one, index)))],
-      ["Leader", one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one, one.leader)],
+      [leaderTitle(one.engine), one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one, one.leader)],
       ["Timer", one.timerRunning ? html`<${Badge} kind="warn">running</${Badge}>` : html`<span class="faint">stopped: there is no work</span>`],
       explained?.nextTimeoutMs !== null && explained?.nextTimeoutMs !== undefined && ["Next timeout in", html`<span class="num">${span(explained.nextTimeoutMs)}</span>`],
       ["Consecutive timeouts", html`<span class=${one.consecutiveTimeouts > 0 ? "num bad-text" : "num"}>${number(one.consecutiveTimeouts)}</span>`],

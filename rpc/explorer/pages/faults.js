@@ -15,7 +15,7 @@ const SECONDS = { name: "seconds", label: "For", unit: "s", value: 15, min: 3, m
 
 function Expectation({ kind, sets, me }) {
   return html`<${Table} head=${["Group", "Expected", "This node", "Because", "Can it fork?"]} testid=${`expect-${kind.id}`} rows=${sets.map((set) => {
-    const { group, goesOn, self, size, fork } = theory(kind, set, me);
+    const { group, goesOn, self, size, fork } = theory(kind, set, me, sets);
     return [html`<${Group} id=${group} />`, html`<b class=${goesOn === false ? "bad-text" : goesOn ? "good-text" : ""}>${GOES_ON[goesOn]}</b>`, SELF[self], size, html`<span title=${fork}>No</span>`];
   })} />`;
 }

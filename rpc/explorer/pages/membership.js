@@ -80,7 +80,7 @@ function History({ group, latest }) {
   const lastBlock = ({ stage, lastHeight, endUnconfirmed }) => (lastHeight === null
     ? html`<${Badge} kind=${stage === "current" ? "good" : "warn"}>${stage}</${Badge}>`
     : html`<${BlockRef} group=${group} height=${lastHeight}>${number(lastHeight)}</${BlockRef}>${endUnconfirmed && " (unconfirmed)"}`);
-  const row = (one) => [html`<span class="num">${number(one.epoch)}</span>`, html`<${Engine} ...${one} />`,
+  const row = (one) => [html`<span class="num">${number(one.epoch)}</span>`, html`<${Engine} ...${one} size=${one.members.length} />`,
     wrapped(one.members.map(({ name }) => name).join(", ")), lastBlock(one)];
   return html`<${Card} title=${html`<${Group} id=${group} />`} side=${html`<span class="faint">protocol ${latest?.protocol ?? 1}</span>`}>
     <${Asked} state=${state}>${(epochs) => html`<${Table} testid=${`epochs-${group}`} rows=${epochs.map(row)}

@@ -3,7 +3,7 @@
 import { html } from "../vendor/preact.js";
 import { calls } from "../lib/api.js";
 import { date, slotRanges, span } from "../lib/format.js";
-import { network, status } from "../lib/live.js";
+import { groupStatus, network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, Badge, Card, Engine, Facts, Failure, Group, Heading, Name, Table } from "../lib/ui.js";
 
@@ -35,7 +35,7 @@ function Star({ name, peers }) {
 
 function Shards({ shards }) {
   return html`<${Table} head=${["Group", "Engine", "Slots", "Parameters"]} testid="shards"
-    rows=${shards.items.map((shard) => [html`<${Group} id=${shard.group} />`, html`<${Engine} ...${shard} />`,
+    rows=${shards.items.map((shard) => [html`<${Group} id=${shard.group} />`, html`<${Engine} ...${shard} size=${groupStatus(shard.group)?.validators} />`,
       html`<span class="num">${slotRanges(shard.slots)}</span>`,
       shard.parametersVersion ? `version ${shard.parametersVersion}` : "–"])} />`;
 }
@@ -59,7 +59,7 @@ export function Network() {
         ["Node id", html`<${Name} of=${info.nodeId} />`],
         ["Listens on", info.listen.map((one) => html`<span class="mono whole" key=${one}>${one} </span>`)],
         ["Release", version.version],
-        ["Engines", version.engines.join(", ")],
+        ["Engines", (version.allEngines ?? version.engines).join(", ")],
         ["Peers", html`<span class="num" data-testid="peer-count">${info.peers}</span> <span class="faint">${info.validators} of them validators</span>`],
         ["Admission", info.permissioned ? "only validators and listed followers" : "open to followers"],
         known && ["Network", html`${known.genesis.name} <span class="faint">since ${date(known.genesis.timeMs)}</span>`],

@@ -2,12 +2,13 @@
 
 import { html, useEffect, useMemo, useState } from "../vendor/preact.js";
 import { Chart } from "../lib/chart.js";
+import { leaderTitle, viewName } from "../lib/engines.js";
 import { memberName } from "../lib/epochs.js";
-import { age, number, span, time } from "../lib/format.js";
-import { clockOffset, live, network, status } from "../lib/live.js";
+import { age, number, roughSpan, span, time } from "../lib/format.js";
+import { clockOffset, live, network, stalledForMs, status } from "../lib/live.js";
 import { lately, pace, series } from "../lib/rates.js";
 import { useStore } from "../lib/store.js";
-import { Asked, BlockRef, Card, Engine, Facts, Group, Heading, Table } from "../lib/ui.js";
+import { Asked, Badge, BlockRef, Card, Engine, Facts, Group, Heading, Table } from "../lib/ui.js";
 
 /** The blocks of a group that are listed. */
 const LISTED = 10;
@@ -23,15 +24,17 @@ function useClock() {
 }
 
 function GroupCard({ group, blocks }) {
+  const stalledMs = stalledForMs(group.group);
   const { median, high, delay, highDelay } = pace(blocks);
   const behind = group.height - group.sealedHeight;
-  return html`<${Card} title=${html`<${Group} id=${group.group} />`} side=${html`<${Engine} ...${group} />`} testid=${`group-${group.group}`}>
+  return html`<${Card} title=${html`<${Group} id=${group.group} />`} side=${html`<${Engine} ...${group} size=${group.validators} />`} testid=${`group-${group.group}`}>
     <div class="big"><a href=${`#/block/${group.group}/${group.height}`} class="num" data-testid=${`height-${group.group}`}>${number(group.height)}</a>
-      <span class="faint">${behind > 0 ? `sealed to ${number(group.sealedHeight)}` : "sealed"}${group.syncing ? ", catching up" : ""}</span></div>
+      <span class="faint">${behind > 0 ? `sealed to ${number(group.sealedHeight)}` : "sealed"}${group.syncing ? ", catching up" : ""}</span>
+      ${stalledMs > 0 && html`<${Badge} kind="bad" title="Transactions are waiting, or the block of an idle group is overdue." testid=${`stalled-${group.group}`}>no block for ${roughSpan(stalledMs)}</${Badge}>`}</div>
     <${Facts} rows=${[
-      ["Interval", html`<span class="num">${span(median)}</span> <span class="faint">median, ${span(high)} p95</span>`],
+      ["Interval", median === undefined && blocks.length > 0 && stalledMs === undefined ? html`<span class="faint">idle</span>` : html`<span class="num">${span(median)}</span> <span class="faint">median, ${span(high)} p95</span>`],
       ["Latency", html`<span class="num">${span(delay)}</span> <span class="faint">median${highDelay === undefined ? "" : `, ${span(highDelay)} p95`}</span>`],
-      ["Leader", group.leader === null ? "none" : html`${memberName(group, group.leader)} <span class="faint">view ${number(group.view)}</span>`],
+      [leaderTitle(group.engine), group.leader === null ? "none" : html`${group.leaderName ?? memberName(group, group.leader)} <span class="faint">${viewName(group.engine).toLowerCase()} ${number(group.view)}</span>`],
       ["Epoch", html`<a class="num" href="#/membership">${number(group.epoch ?? 1)}</a>`],
       ["Validators", html`<span class="num">${group.connectedValidators} of ${group.validators}</span> <span class="faint">connected</span>`],
       ["Waiting", html`<span class="num">${number(group.mempool)}</span> <span class="faint">transactions</span>`],
@@ -59,13 +62,16 @@ function Blocks({ id, blocks, sealedHeight, now }) {
 function Plots({ seconds, ids, now }) {
   const plotted = useMemo(() => series(seconds, ids, now - clockOffset()), [now, ids.join()]);
   const lines = ids.map((id) => ({ token: `--g${id % 8}`, label: id === 0 ? "root" : `group ${id}` }));
+  const idle = lines.map(({ token }) => ({ token, label: "idle gap", rings: true }));
+  const longest = Math.max(0, ...plotted.intervals.slice(1, 1 + ids.length).flat().map((value) => value ?? 0));
   const total = plotted.transactions.slice(1).reduce((sum, line) => sum + lately(line), 0);
   return html`<div class="columns three">
     <${Card} title="Throughput" side=${html`<span class="num">${number(total)}</span> <span class="faint">transactions/s recently</span>`}>
       <${Chart} data=${plotted.transactions} series=${lines} show=${number} bars label="Transactions per second in each group, over two minutes" testid="plot-throughput" />
     </${Card}>
-    <${Card} title="Block interval" side=${html`<span class="faint">ms between blocks</span>`}>
-      <${Chart} data=${plotted.intervals} series=${lines} show=${number} label="Mean time between blocks of each group, over two minutes" testid="plot-interval" />
+    <${Card} title="Block interval" side=${html`<span class="faint">time between blocks, log scale</span>`}>
+      <${Chart} data=${plotted.intervals} series=${[...lines, ...idle]} show=${roughSpan} log
+        label=${`Mean time between blocks of each group, over two minutes. Apart from idle gaps, it peaks at ${span(longest)}.`} testid="plot-interval" />
     </${Card}>
     <${Card} title="Latency" side=${html`<span class="faint" title="This includes any clock skew between the validators and this browser.">ms from proposal to finality, as seen here</span>`}>
       <${Chart} data=${plotted.delays} series=${lines} show=${number} label="Mean time from a block's proposal until this page saw it finalized, over two minutes" testid="plot-latency" />

@@ -9,7 +9,7 @@ import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { AccountName, Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
-import { CallResults, FailedCall, contractOpCells, isCallResult, isContractOp } from "./calls.js";
+import { CallResults, FailedCall, contractOpCells, forcedContractCells, isCallResult, isContractOp } from "./calls.js";
 import { Swimlanes } from "./swimlanes.js";
 
 const LOOK_MS = 700;
@@ -102,7 +102,7 @@ function Ladder({ tx }) {
 function actionRow({ version, action }, { group, epoch }) {
   const words = html`<span class="prose">${describeAction(action, epochOf(group, epoch)?.members ?? [])}</span>`;
   if (action.type === "rebalance") return ["rebalance", "slots", words];
-  return action.type === "enrol" ? ["enrol", html`<${Group} id=${action.group} />`, words] : ["approve", `version ${version}`, words];
+  return ["enrol", "suspect"].includes(action.type) ? [action.type, html`<${Group} id=${action.group} />`, words] : ["approve", `version ${version}`, words];
 }
 
 const remark = (text) => text && html`${" "}<span class="faint num">${text}</span>`;
@@ -116,12 +116,20 @@ function bounds({ min, max }) {
 
 const marked = (name, hasFailed) => (hasFailed ? html`${name} <${Badge} kind="bad">failed</${Badge}>` : name);
 
+function forcedValue({ value, items, count, ttlMs }) {
+  if (items !== undefined) return html`<${Value} type="list" value=${items} />${remark(`a list of ${plural(items.length, "item")}`)}`;
+  if (count !== undefined) return html`<span class="num">${decimal(count)}</span>${remark("a counter")}`;
+  return html`<${Value} type="bytes" value=${value} />${remark(ttlMs && `TTL ${ttl(ttlMs)}`)}`;
+}
+
 function opRow(op, block, hasFailed) {
   if (isContractOp(op)) return [marked(op.op, hasFailed), ...contractOpCells(op, block.signed.signer)];
   if (op.change?.action) return actionRow(op.change, block);
   const key = op.key && html`<${KeyName} hex=${op.key} />`;
   switch (op.op) {
     case "put": return ["put", key, html`<${Value} type="bytes" value=${op.value} />${remark(op.ttlMs && `TTL ${ttl(op.ttlMs)}`)}`];
+    case "force": return ["force", key, forcedValue(op)];
+    case "forceContract": return ["forceContract", ...forcedContractCells(op)];
     case "renew": return ["renew", key, html`<span class="num">TTL ${ttl(op.ttlMs)}</span>`];
     case "append": return ["append", key, html`<${Value} type="bytes" value=${op.value} />`];
     case "add": return ["add", key, html`<span class="num">${op.delta}</span>${remark(bounds(op))}`];
@@ -152,9 +160,9 @@ function Contents({ found, tx }) {
       ["Salt", html`<span class="mono">${signed.salt}</span>`],
     ]} />
     <h3>Checks</h3>
-    <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map((check, index) => checkRow(check, index === failedCheck))} testid="checks" empty="No checks: the transaction is unconditional." />
+    <${Table} stacks head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map((check, index) => checkRow(check, index === failedCheck))} testid="checks" empty="No checks: the transaction is unconditional." />
     <h3>Operations</h3>
-    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op, index) => opRow(op, found, index === tx.result?.failedCall?.op))} empty="None." testid="ops" />`;
+    <${Table} stacks head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op, index) => opRow(op, found, index === tx.result?.failedCall?.op))} empty="None." testid="ops" />`;
 }
 
 function Proof({ tx }) {

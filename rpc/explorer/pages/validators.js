@@ -2,11 +2,12 @@
 
 import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
+import { tolerance } from "../lib/engines.js";
 import { epochOf } from "../lib/epochs.js";
-import { number, plural } from "../lib/format.js";
+import { number } from "../lib/format.js";
 import { breaks, live, network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
-import { Asked, Badge, Card, Choice, Engine, Facts, Name, Table } from "../lib/ui.js";
+import { Asked, Badge, Card, Choice, Facts, Name, Table } from "../lib/ui.js";
 
 /** The blocks of the grid. */
 const BLOCKS = 60;
@@ -39,7 +40,7 @@ function useSeals(group) {
 const membersOf = (group, { epoch }) => epochOf(group, epoch)?.members ?? [];
 const indexIn = (group, seal, key) => membersOf(group, seal).find((member) => member.key === key)?.index;
 
-function Grid({ group, members, data, proposers }) {
+function Grid({ group, members, data, proposers, hasViews }) {
   const { heights, seals } = data;
   const everyone = [...members, ...heights.flatMap((at) => membersOf(group, seals.get(at)))];
   const validators = [...new Map(everyone.map((one) => [one.key, one])).values()];
@@ -70,8 +71,9 @@ function Grid({ group, members, data, proposers }) {
             ${proposers.get(at) === index && html`<circle class="proposed" cx=${x + CELL / 2} cy=${y + CELL / 2} r="2.4" />`}</a>`;
         })}</g>`)}
     </svg></div>
-    <p class="legend"><i class="signed"></i> in the seal <i class="absent"></i> not in it <i class="dot"></i> proposed the block. A seal contains the first quorum of signatures
-      to arrive, so a missing validator may have signed a moment later. A gap means that it was not a member.</p>`;
+    <p class="legend"><i class="signed"></i> in the seal <i class="absent"></i> not in it <i class="dot"></i> proposed the block. ${hasViews
+      ? "One signature seals a block, because every member of the view has stored it by then."
+      : "A seal contains the first quorum of signatures to arrive, so a missing validator may have signed a moment later."} A gap means that it was not a member.</p>`;
 }
 
 function GroupValidators({ group }) {
@@ -81,16 +83,18 @@ function GroupValidators({ group }) {
   const proposers = new Map((groups.get(group) ?? []).map(({ height, proposer }) => [height, proposer]));
   return html`<${Asked} state=${members}>${(set) => {
     const engine = epochOf(group, set.epoch)?.engine;
+    const hasViews = set.faults === "crash-failover";
+    const { what, detail } = tolerance(set.faults, set.validators.length);
     const counted = (key) => {
       const eligible = [...(seals.data?.seals.values() ?? [])].filter((seal) => indexIn(group, seal, key) !== undefined);
       const signed = eligible.filter((seal) => seal.signers.has(indexIn(group, seal, key))).length;
       return eligible.length === 0 ? "–" : `${Math.round((signed * 100) / eligible.length)}%`;
     };
     return html`<${Card} title="Votes by block" side=${html`<span class="faint">the newest ${BLOCKS} seals</span>`}>
-      <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} members=${set.validators} data=${found} proposers=${proposers} />`}</${Asked}></${Card}>
-    <${Card} title="Members" side=${engine && html`<${Engine} engine=${engine} faults=${set.faults} />`}>
-      <${Facts} rows=${[["Epoch", number(set.epoch)], ["Quorum", html`<span class="num" data-testid="quorum">${set.quorum} of ${set.validators.length}</span>`],
-        ["Tolerates", plural(set.maxFaulty, set.faults === "byzantine" ? "Byzantine member" : "crashed member")]]} />
+      <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} members=${set.validators} data=${found} proposers=${proposers} hasViews=${hasViews} />`}</${Asked}></${Card}>
+    <${Card} title="Members" side=${engine}>
+      <${Facts} rows=${[["Epoch", number(set.epoch)], ["Quorum", html`<span class="num" data-testid="quorum">${hasViews ? "every member of the current view" : `${set.quorum} of ${set.validators.length}`}</span>`],
+        ["Tolerates", html`${what}. <span class="faint">${detail}</span>`]]} />
       <${Table} head=${["Index", "Name", "Connected", "In seals", "Signing key", "Node id"]} testid="members"
         rows=${set.validators.map((one) => [html`<span class="num">${one.index}</span>`, html`<b>${one.name}</b>`,
           one.connected ? html`<${Badge} kind="good">yes</${Badge}>` : html`<${Badge} kind="bad">no</${Badge}>`,

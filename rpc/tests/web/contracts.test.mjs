@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { SecretKey, commit, deployContract, toHex } from "../../../clients/typescript/dist/index.js";
+import { SecretKey, WitanClient, commit, deployContract, fromHex, toHex } from "../../../clients/typescript/dist/index.js";
+import { assertFits } from "./page.mjs";
 import { DEADLINE_MS, launch, upChanging } from "./support.mjs";
 
 const code = readFileSync(new URL("../../../contracts/examples/wasm/token.wasm", import.meta.url));
@@ -25,7 +26,7 @@ async function tokenNetwork(t) {
   const failed = await send(transfer(1), { ...transfer(2), deposit: 1234 }).catch((error) => error);
   await send({ op: "transfer", to: contract, amount: 42 });
   const upgraded = await send({ op: "upgrade", contract, code, admin: null });
-  return { rpc, signer, contract, deployed: { outcome }, called, failed, upgraded, transfer: (value) => send(transfer(value)) };
+  return { rpc, witan, signer, contract, deployed: { outcome }, called, failed, upgraded, transfer: (value) => send(transfer(value)) };
 }
 
 async function openPage(t) {
@@ -51,7 +52,7 @@ async function picture(page, name) {
 const includes = (text, ...parts) => parts.forEach((part) => assert.ok(text.includes(part), `expected ${part} in: ${text}`));
 
 test("the explorer shows contracts", async (t) => {
-  const { rpc, signer, contract, deployed, called, failed, upgraded, transfer } = await tokenNetwork(t);
+  const { rpc, witan, signer, contract, deployed, called, failed, upgraded, transfer } = await tokenNetwork(t);
   const { page, problems } = await openPage(t);
   const textOf = (id) => page.getByTestId(id).innerText();
   const hasLink = (id, href) => page.getByTestId(id).locator(`a[href="${href}"]`).first().waitFor();
@@ -103,6 +104,12 @@ test("the explorer shows contracts", async (t) => {
     await picture(page, "call");
   });
 
+  await t.test("a call's method and input are in sight on a phone", async () => {
+    await open(`tx/${called.outcome.txId}`);
+    await page.getByTestId("ops").getByText("supply").waitFor();
+    await assertFits(page, "call-ops", "ops");
+  });
+
   await t.test("a failure shows its op and the contract's code", async () => {
     await open(`tx/${failed.outcome.txId}`);
     assert.equal(await textOf("failed-call"), "index 1, REJECTED: the contract returned error code 1000003");
@@ -123,6 +130,35 @@ test("the explorer shows contracts", async (t) => {
     includes(await textOf("proof"), "refused", "WRONG_RESULT");
     includes(await textOf("call-results"), markup);
     await page.unrouteAll({ behavior: "wait" });
+  });
+
+  const opsOf = async (txId) => {
+    await open(`tx/${txId}`);
+    await page.getByTestId("ops").waitFor();
+    return (await page.getByTestId("ops").locator("tbody tr").allInnerTexts()).map((row) => row.replace(/\s+/g, " ").trim());
+  };
+  const force = async (...words) => JSON.parse((await witan("tx", "force", ...words, "--json")).stdout).txId;
+
+  await t.test("a forced write shows each kind of value", async () => {
+    assert.deepEqual(await opsOf(await force("name", "<b>alice</b>")), ["force name <b>alice</b>"]);
+    includes(await textOf("proof"), "verified in this browser");
+    const ops = [{ items: ["a", "b"] }, { count: "-1234" }, { value: "mine", ttlMs: 60_000 }].map((value, index) => ({ op: "force", key: `{f}${index}`, ...value }));
+    const node = new WitanClient(rpc);
+    const { chain } = await node.call("node_status");
+    const unsigned = { chain, signer: signer.address, salt: "1", expiresAtMs: Date.now() + 60_000, checks: [], ops };
+    const prepared = await node.call("tx_prepare", { unsigned, encoding: "utf8" });
+    const tx = { ...unsigned, signature: toHex(signer.sign(fromHex(prepared.signingBytes))) };
+    const { txId } = await node.call("tx_submit", { tx, encoding: "utf8" });
+    assert.deepEqual(await opsOf(txId), ["force {f}0 a b a list of 2 items", "force {f}1 -1,234 a counter", "force {f}2 mine TTL 1 min"]);
+    await assertFits(page, "force", "ops");
+  });
+
+  await t.test("a forced contract shows its code's hash and its admin", async () => {
+    const [row] = await opsOf(await force("--contract", contract, "--admin", "0"));
+    includes(row, "forceContract", contract.slice(-6), CODE_SIZE, signer.address.slice(-6));
+    assert.equal(await page.getByTestId("code-hash").locator("span").getAttribute("title"), CODE_HASH);
+    includes(await textOf("proof"), "verified in this browser");
+    await assertFits(page, "force-contract", "ops");
   });
 
   assert.deepEqual(problems, []);

@@ -3,14 +3,11 @@
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { after, afterEach, before, beforeEach, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { SecretKey, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
-import { DEADLINE_MS, applied, client, first, keyOfEachGroup, keys, launch, moreBlocks, signed, until, upApart, upChanging } from "./support.mjs";
+import { DEADLINE_MS, KEPT, applied, client, first, keyOfEachGroup, keys, launch, moreBlocks, signed, until, upApart, upChanging } from "./support.mjs";
 
 const UI = `${first.rpc}/ui`;
-/** Where pictures go if they are asked for; else they go with the network. */
-const KEPT = process.env.WITAN_SCREENSHOTS === "1" ? fileURLToPath(new URL("../../../docs/images/", import.meta.url)) : undefined;
-const TABS = ["overview", "validators", "membership", "slots", "consensus", "network", "faults"];
+const TABS = ["overview", "keys", "validators", "membership", "slots", "consensus", "network", "faults"];
 
 let browser, context, page, wrong, written;
 
@@ -91,7 +88,7 @@ for (const [width, colorScheme] of [[1440, "light"], [1440, "dark"], [375, "ligh
       await at(`tab-${tab}`).click();
       await shown(`page-${tab}`);
       assert.equal(await at(`tab-${tab}`).getAttribute("aria-current"), "page");
-      await { overview: () => shown("blocks-1"), validators: () => shown("votes-grid"), membership: () => shown("epochs-2"), slots: () => shown("slot-load"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
+      await { overview: () => shown("blocks-1"), keys: () => shown("keys"), validators: () => shown("votes-grid"), membership: () => shown("epochs-2"), slots: () => shown("slot-load"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
       await fits(tab);
       await picture(`${tab}-${width}-${colorScheme}`);
     }
@@ -175,7 +172,7 @@ test("a long value is shown whole once that is asked for", async () => {
 });
 
 test("where groups have members of their own, each is told by their names, and who hosts what is not here", async (t) => {
-  const [one, other] = upApart(t);
+  const [one, other] = upApart(t).nodes;
   const elsewhere = (await keyOfEachGroup("nut", one)).get(2);
   await context.close();
   await open({}, one);
@@ -216,9 +213,9 @@ test("the pages follow changes of validators and engines", async (t) => {
   await rowWith("epochs-1", "pbft", "current");
   const history = await Promise.all([4, 3, 2, 1].map((epoch) => node.call("chain_getEpoch", { group: 1, epoch })));
   assert.deepEqual(await cells("epochs-1"), [
-    ["5", "pbft byzantine", "n1, n2, n3, n4", "current"],
+    ["5", "pbft tolerates 1 Byzantine fault", "n1, n2, n3, n4", "current"],
     ...["n1, n2, n3, n4", "n0, n1, n2, n3, n4", "n0, n1, n2, n3", "n0, n1, n2, n3"].map((names, row) =>
-      [String(4 - row), "hotstuff byzantine", names, String(history[row].lastHeight)]),
+      [String(4 - row), "hotstuff tolerates 1 Byzantine fault", names, String(history[row].lastHeight)]),
   ]);
 
   const key = (await keyOfEachGroup("plum", { rpc })).get(1);

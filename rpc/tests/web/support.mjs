@@ -4,6 +4,7 @@ import { execFile, execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { inspect, promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { SecretKey, WitanClient, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
@@ -16,6 +17,9 @@ export const keys = network.accounts.map(({ secret }) => new SecretKey(secret));
 const isRoot = process.getuid?.() === 0;
 /** Long enough for any wait on a busy machine. */
 export const DEADLINE_MS = 90_000;
+
+/** Where the manual's pictures go if they are asked for. */
+export const KEPT = process.env.WITAN_SCREENSHOTS === "1" ? fileURLToPath(new URL("../../../docs/images/", import.meta.url)) : undefined;
 
 /** Gives each network repeatable keys of its own. */
 const seedOf = (name) => String(createHash("sha256").update(`${process.env.WITAN_TEST_SEED ?? 0} ${name}`).digest().readUInt32LE());
@@ -46,22 +50,22 @@ export async function keyOfEachGroup(prefix, { rpc } = first) {
   return found;
 }
 
-/** The nodes of another network, of the same program: each is the only member of a group, which the other does not host. Ends with the test. */
-export function upApart(test) {
+/** Another network, of the same program: each node is the only member of a group, which the other does not host. Ends with the test. */
+export function upApart(test, name = "apart") {
   const place = dirname(dirname(process.env.WITAN_TESTNET));
   const testnet = (...words) =>
-    execFileSync(`/proc/${first.pid}/exe`, ["testnet", ...words, "--dir", place, "--name", "apart"], { stdio: ["ignore", "ignore", "inherit"] });
+    execFileSync(`/proc/${first.pid}/exe`, ["testnet", ...words, "--dir", place, "--name", name], { stdio: ["ignore", "ignore", "inherit"] });
   test.after(() => testnet("down"));
-  testnet("up", "--seed", seedOf("apart"), "-n", "2", "-s", "2", "--group-nodes", "1=n0,2=n1", "--port-base", "0", "--detach");
-  return JSON.parse(readFileSync(`${place}/apart/testnet.json`, "utf8")).nodes;
+  testnet("up", "--seed", seedOf(name), "-n", "2", "-s", "2", "--group-nodes", "1=n0,2=n1", "--port-base", "0", "--detach");
+  return JSON.parse(readFileSync(`${place}/${name}/testnet.json`, "utf8"));
 }
 
 /** Starts a network whose membership or shards a test may change, until the test ends. Returns its second node, and its CLI. */
-export async function upChanging(test, { name = "changing", validators = 4, lifetimeMs } = {}) {
+export async function upChanging(test, { name = "changing", validators = 4, shards = 2, lifetimeMs, options = [] } = {}) {
   const place = dirname(dirname(process.env.WITAN_TESTNET));
   const witan = (...words) => promisify(execFile)(`/proc/${first.pid}/exe`, [...words, "--dir", place, "--name", name]);
   test.after(() => witan("testnet", "down"));
-  await witan("testnet", "up", "--seed", seedOf(name), "-n", String(validators), "-s", "2", "--port-base", "0", "--detach", ...(lifetimeMs ? ["--max-tx-lifetime", `${lifetimeMs}ms`] : []));
+  await witan("testnet", "up", "--seed", seedOf(name), "-n", String(validators), "-s", String(shards), "--port-base", "0", "--detach", ...options, ...(lifetimeMs ? ["--max-tx-lifetime", `${lifetimeMs}ms`] : []));
   const { nodes, chain, accounts } = JSON.parse(readFileSync(`${place}/${name}/testnet.json`, "utf8"));
   const node = new WitanClient(nodes[1].rpc);
   /** Applies one op, signed by a development account. */
@@ -70,7 +74,7 @@ export async function upChanging(test, { name = "changing", validators = 4, life
     const expiry = lifetimeMs && { expiresAtMs: Date.now() + lifetimeMs - 1000 };
     return submit([node.url], sign(transaction({ chain, signer: key.address, ops: [op], ...expiry }), key), { wait: "applied" });
   };
-  return { rpc: node.url, node, witan, apply, chain, accounts };
+  return { rpc: node.url, home: nodes[1].home, node, nodes, witan, apply, chain, accounts };
 }
 
 /** Polls `observe` until its result passes `holds`. A failure shows the last result. */
