@@ -89,13 +89,16 @@ impl Context {
         })
     }
 
-    /// Names a chain for the files that record progress on it. The name changes when a local network is reverted, whose
-    /// heights then repeat.
-    pub(crate) fn chain_name(&self, chain: ChainId) -> String {
-        let (chain, network) = (chain.to_string(), self.network().ok());
-        match network.as_ref().map(Network::description).filter(|it| it.chain == chain && it.reverts > 0) {
-            Some(description) => format!("{chain}+{}", description.reverts),
-            None => chain,
+    /// How often the local network was reverted, if it has this chain ID. Its heights repeat after each revert.
+    pub(crate) fn reverts(&self, chain: ChainId) -> Option<u32> {
+        let network = self.network().ok().filter(|it| it.description().chain == chain.to_string());
+        network.map(|it| it.description().reverts)
+    }
+
+    /// Warns if the command may read a local network whose fork or revert is unfinished.
+    pub(crate) fn warn_if_incomplete(&self) {
+        if let Some(Err(advice)) = self.whole_network().map(|network| network.require_complete()) {
+            self.output.warn(advice);
         }
     }
 

@@ -112,7 +112,7 @@ pub enum NodeError {
     /// The event loop panicked, because of a bug or a forked chain.
     #[error(
         "the event loop panicked; see the message above. If it reports two different blocks, the chain has \
-         forked: see \"A forked chain\" in docs/operating.md. Otherwise this is a bug in Witan: please \
+         forked: see \"A forked chain\" in docs/recovery.md. Otherwise this is a bug in Witan: please \
          report it with the log"
     )]
     Panicked,

@@ -7,14 +7,14 @@ mod positions;
 
 use crate::commands::contact::Contact;
 use crate::commands::outcome::describe_failed_call;
-use crate::commands::remote::{with_encoding, write_readable};
+use crate::commands::remote::{first_block, with_encoding, write_readable};
 use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use feed::Feed;
 use futures::stream::{TryStreamExt as _, try_unfold};
 use hosts::Hosts;
-use positions::Positions;
+use positions::{Positions, Watch};
 use serde::Serialize;
 use serde_json::Value;
 use std::cell::RefCell;
@@ -27,9 +27,10 @@ use witan_rpc::parameter::IdText;
 use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeChanges, SubscribeTransactions};
 use witan_rpc::view::FollowedBlock;
 use witan_rpc::{
-    AccountTransaction, BlockNews, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
+    AccountTransaction, BlockNews, Bookmark, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
     TransactionNews, TransactionState, TxStatusView,
 };
+use witan_testnet::local::Network;
 use witan_types::{Account, GroupId, Height, TxId};
 
 /// How long to wait before a node that is away is tried again.
@@ -138,7 +139,7 @@ fn describe_status(status: &TxStatusView) -> String {
 /// If the node refuses, or is not there at the start.
 pub(crate) async fn state(
     prefix: &[u8],
-    positions: Option<&Path>,
+    (positions, limit): (Option<&Path>, Option<NonZeroU64>),
     previous: bool,
     hex: bool,
     context: &Context,
@@ -148,7 +149,11 @@ pub(crate) async fn state(
     let positions = match positions {
         Some(path) => {
             let chain = contact.ask(async |node| node.genesis().await).await?.chain;
-            Some(Positions::open(path, context.chain_name(chain), prefix.clone())?)
+            let first_block = contact.ask(first_block).await?.to_string();
+            Some(Positions::open(
+                path,
+                Watch { first_block, reverts: context.reverts(chain), prefix: prefix.clone() },
+            )?)
         }
         None => None,
     };
@@ -161,7 +166,7 @@ pub(crate) async fn state(
         encoding: None,
     };
     let hosts = Hosts { contact, request: &changes, order: Some(RefCell::default()), positions };
-    let printing = print_until(None, None, &hosts, context, |mut news| {
+    let printing = print_until(limit, None, &hosts, context, |mut news| {
         let StateNews::Change(StateChange { key, value, at, expired, previous, .. }) = &news;
         let show = |value: &Option<_>, none: &str| {
             value.as_ref().map_or(none.to_owned(), |value| text::show_value(value, hex))
@@ -229,13 +234,37 @@ async fn print_until<S: Follow>(
         .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
     let mut printed = 0;
     let print = |news| {
+        let after = S::position(&news).map(|position| Bookmark::new(position, S::generation(&news)));
         let (text, json) = line(news)?;
+        if !context.output.has_reader(&json, || text) {
+            return Ok(false);
+        }
+        hosts.positions.iter().for_each(|positions| positions.advance(Vec::from_iter(after)));
         printed += 1;
-        Ok(context.output.has_reader(&json, || text) && limit.is_none_or(|limit| printed < limit.get()))
+        Ok(limit.is_none_or(|limit| printed < limit.get()))
     };
     tokio::select! {
         _ = interrupted.recv() => Ok(()),
+        () = rewound(context) => Err(CliError::failed("the local network was reverted or reset, so its heights repeat: start again")),
         result = print_all(hosts, group, context, print) => result,
+    }
+}
+
+/// Ends when the local network that is followed has been reverted or recreated. A subscription would resume at its old
+/// height, and skip the new blocks below it.
+async fn rewound(context: &Context) {
+    let incarnation = |network: Network| {
+        let created = network.genesis_path().metadata().and_then(|file| file.modified()).ok()?;
+        Some((created, network.description().reverts))
+    };
+    let is_followed = |network: &Network| {
+        context.rpcs().all(|url| network.description().nodes.iter().any(|node| node.rpc == url))
+    };
+    let Some(first) = context.network().ok().filter(is_followed).and_then(incarnation) else {
+        return std::future::pending().await;
+    };
+    while context.network().ok().and_then(incarnation).is_none_or(|now| now == first) {
+        tokio::time::sleep(PAUSE).await;
     }
 }
 

@@ -34,7 +34,8 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["validator rejoin"], &["rpc", "rpc-ca", "dir", "name"]),
 ];
 /// Commands, subcommands included, with the inherited flags that they reject with an error.
-const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["state history"], &["at"])];
+const REFUSED_FLAGS: &[(&[&str], &[&str])] =
+    &[(&["testnet"], &["rpc"]), (&["state history"], &["at"]), (&["tx force"], &["check"])];
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.

@@ -136,8 +136,9 @@ async fn load(
     let mut pool = Pool::find(context)?;
     let genesis = pool.genesis().await.map_err(failed)?;
     let first_block = pool.first_block().await.map_err(failed)?;
+    let reverts = context.reverts(genesis.chain).filter(|count| *count > 0).map(|count| format!(" {count}"));
     let binding = Binding {
-        chain: format!("{} {first_block}", context.chain_name(genesis.chain)),
+        chain: format!("{} {first_block}{}", genesis.chain, reverts.unwrap_or_default()),
         file: input.fingerprint().map_err(|error| args.file_error(&error))?,
         signer: signer.to_string(),
     };

@@ -114,10 +114,10 @@ impl Cli {
     /// # Errors
     /// If it is wrong, or asks for help.
     pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-        let command = Cli::command();
+        let (command, words) = (Cli::command(), Vec::from_iter(words));
         let matches = without_empty_variables(help::arrange(command.clone()))
-            .try_get_matches_from(words)
-            .map_err(|error| suggest::commands(&command, error))?;
+            .try_get_matches_from(&words)
+            .map_err(|error| suggest::commands(&command, &words, error))?;
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");
@@ -232,7 +232,10 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Chain(args) => as_client(context, chain::run(args, context)),
         Command::Validator(args) => block_on(validator::run(args, context)),
         Command::Explain(args) => block_on(explain::run(args, context)),
-        Command::Export(args) => export::run(&args, context),
+        Command::Export(args) => {
+            context.warn_if_incomplete();
+            export::run(&args, context)
+        }
         Command::Verify(args) => verify::run(&args, context),
         Command::Import(args) => as_client(context, import::run(args, context)),
         Command::Bench(args) => block_on(bench::run(args, context)),
@@ -245,6 +248,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
 /// Runs a command that may choose a node of the local network.
 fn as_client(context: &Context, command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
     let command = Box::pin(command);
+    context.warn_if_incomplete();
     block_on(async {
         context.refresh_contacts().await;
         command.await

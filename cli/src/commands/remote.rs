@@ -3,7 +3,13 @@
 use crate::commands::text::encoding;
 use crate::context::Context;
 use crate::error::CliError;
-use witan_rpc::{Client, ClientError, Encoded, Encoding};
+use std::time::{Duration, Instant};
+use witan_rpc::{At, Client, ClientError, Encoded, Encoding, RpcError, TransactionDetail};
+use witan_types::{BlockId, GroupId};
+
+/// How long a node that has only just started may take to have its first block.
+const FIRST_BLOCK_WITHIN: Duration = Duration::from_secs(30);
+const FIRST_BLOCK_POLL: Duration = Duration::from_millis(500);
 
 /// A client of the node that the command line means.
 ///
@@ -39,4 +45,20 @@ pub(crate) fn with_encoding<T: serde::Serialize>(
         object.entry("encoding").or_insert_with(|| encoding.name().into());
     }
     Ok(json)
+}
+
+/// The ID of the root group's first block, which tells apart two networks with one genesis.
+pub(super) async fn first_block(node: &Client) -> Result<BlockId, ClientError> {
+    let deadline = Instant::now() + FIRST_BLOCK_WITHIN;
+    loop {
+        match node.block(GroupId::ROOT, At::Height(1), TransactionDetail::None).await {
+            Err(ClientError::Rpc(error)) if error.retryable() && Instant::now() < deadline => {
+                tokio::time::sleep(FIRST_BLOCK_POLL).await;
+            }
+            Err(ClientError::Rpc(RpcError::Pruned { .. })) => {
+                return node.seal(GroupId::ROOT, 1).await.map(|seal| seal.block_id);
+            }
+            answer => return answer.map(|block| block.block_id),
+        }
+    }
 }

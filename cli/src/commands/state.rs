@@ -96,6 +96,9 @@ enum What {
         /// Resume from the positions in this file if it exists, and keep it up to date
         #[arg(long, value_name = "FILE")]
         positions: Option<PathBuf>,
+        /// Exit after this many changes
+        #[arg(long)]
+        limit: Option<std::num::NonZeroU64>,
         /// Also print what each key held before
         #[arg(long)]
         previous: bool,
@@ -129,10 +132,10 @@ pub(super) fn parse_at(text: &str) -> Result<At, String> {
 /// # Errors
 /// If the node has no answer.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    if let What::Watch { prefix, prefix_flag, positions, previous } = &args.what {
+    if let What::Watch { prefix, prefix_flag, positions, limit, previous } = &args.what {
         let prefix =
             text::bytes(prefix_flag.as_ref().unwrap_or(prefix), args.hex).map_err(CliError::Usage)?;
-        return follow::state(&prefix, positions.as_deref(), *previous, args.hex, context).await;
+        return follow::state(&prefix, (positions.as_deref(), *limit), *previous, args.hex, context).await;
     }
     let contact = Contact::find(context)?;
     let client = contact.node();

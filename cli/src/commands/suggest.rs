@@ -3,6 +3,7 @@
 use clap::Command;
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use std::ffi::OsString;
 
 /// The words of other key-value tools, and those with an obvious meaning among several.
 const HABITS: [(&[&str], &str); 9] = [
@@ -18,13 +19,18 @@ const HABITS: [(&[&str], &str); 9] = [
 ];
 
 /// Adds the commands that an unknown subcommand may mean to its error.
-pub(super) fn commands(root: &Command, mut error: clap::Error) -> clap::Error {
+pub(super) fn commands(root: &Command, line: &[OsString], mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let before = line.iter().skip(1).take_while(|typed| **typed != **word);
+    let typed_parent = before.filter_map(|typed| root.find_subcommand(typed)).map(Command::get_name).next();
     let habit = HABITS.iter().find(|(words, _)| words.contains(&word.as_str()));
     let parents = root.get_subcommands().filter(|parent| parent.find_subcommand(word).is_some());
-    let meant: Vec<String> = match habit {
-        Some((_, command)) => vec![format!("`witan {command}`")],
-        None => parents.map(|parent| format!("`witan {} {word}`", parent.get_name())).collect(),
+    let meant: Vec<String> = match (typed_parent, habit) {
+        (Some("testnet"), _) if word == "restore" => vec!["`witan testnet revert`".into()],
+        (None | Some("tx" | "state"), Some((_, command))) => vec![format!("`witan {command}`")],
+        (None, None) => parents.map(|parent| format!("`witan {} {word}`", parent.get_name())).collect(),
+        // Under another command, the word is not about keys.
+        _ => Vec::new(),
     };
     if error.kind() == ErrorKind::InvalidSubcommand && !meant.is_empty() {
         let tip = StyledStr::from(format!("did you mean {}?", meant.join(" or ")));
@@ -48,12 +54,15 @@ mod tests {
             ("witan put a b", "`witan tx put`?"),
             ("witan get a", "`witan state get`?"),
             ("witan state put a b", "`witan tx put`?"),
+            ("witan testnet restore a", "`witan testnet revert`?"),
             ("witan up", "`witan testnet up`?"),
             ("witan deploy a.wasm", "`witan contract deploy`?"),
         ] {
             assert!(error(line).contains(meant), "{}", error(line));
         }
-        assert!(!error("witan nonsense").contains("did you mean"));
+        for line in ["witan nonsense", "witan keys rm", "witan token ls", "witan chain acl rm"] {
+            assert!(!error(line).contains("did you mean"), "{line}");
+        }
     }
 
     #[test]

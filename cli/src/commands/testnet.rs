@@ -141,6 +141,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !matches!(args.what, What::Load(_) | What::Check(_)) {
         context.refuse_rpc()?;
     }
+    if matches!(args.what, What::Status { .. } | What::Add { .. } | What::Load(_) | What::Check(_)) {
+        context.warn_if_incomplete();
+    }
     // Also before nodes stop, because afterwards no quorum may be left to ask.
     let is_temporary = matches!(&args.what, What::Up(up) if up.temporary);
     if !is_temporary && !matches!(args.what, What::Keys | What::Logs(_) | What::Run(_) | What::Start(_)) {

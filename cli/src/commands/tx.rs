@@ -161,7 +161,7 @@ enum What {
         file: PathBuf,
     },
     /// On a local network, set any owner's key or a contract's admin
-    #[command(after_help = force::EXAMPLE)]
+    #[command(after_help = force::EXAMPLE, override_usage = force::USAGE)]
     Force(force::Args),
     /// Approve a configuration change as an operator
     #[command(after_help = "Example:\n  witan tx approve --set idleIntervalMs=2000\n\n\

@@ -31,12 +31,17 @@ guides! {
     the_applications_guide_runs_as_shown: "docs/applications.md",
     the_backup_guide_runs_as_shown: "docs/backup.md",
     the_changing_guide_runs_as_shown: "docs/changing.md",
+    the_checking_guide_runs_as_shown: "docs/checking.md",
     the_clients_guide_runs_as_shown: "docs/clients.md",
+    the_configuration_guide_runs_as_shown: "docs/configuration.md",
     the_contracts_guide_runs_as_shown: "docs/contracts.md",
+    the_faults_guide_runs_as_shown: "docs/faults.md",
+    the_subscriptions_guide_runs_as_shown: "docs/following.md",
     the_importing_guide_runs_as_shown: "docs/importing.md",
-    the_operating_guide_runs_as_shown: "docs/operating.md",
+    the_local_networks_guide_runs_as_shown: "docs/local-networks.md",
     the_recovery_guide_runs_as_shown: "docs/recovery.md",
     the_resharding_guide_runs_as_shown: "docs/resharding.md",
+    the_troubleshooting_guide_runs_as_shown: "docs/troubleshooting.md",
     the_tutorial_runs_as_shown: "docs/tutorial.md",
 }
 

@@ -86,7 +86,11 @@ async fn a_watch_resumes_after_its_last_change_across_a_move(testnet: &mut Testn
     write("3").await;
     assert_eq!(watch(testnet, 16, Signal::SIGTERM).await, expected(&["2", "3"]));
     write("4").await;
-    assert_eq!(watch(testnet, 8, Signal::SIGINT).await, expected(&["4"]));
+    let limited =
+        format!("state watch heard/ --limit 1 --positions {}", text(&testnet.path("positions.json")));
+    let (first, mut rest) = (json(testnet, &limited).await, expected(&["4"]));
+    rest.retain(|(key, _)| first["key"] != *key);
+    assert_eq!(watch(testnet, 7, Signal::SIGINT).await, rest);
     let other = format!("state watch other/ --positions {}", text(&testnet.path("positions.json")));
     assert!(refusal(testnet, &other).await.contains("another prefix"));
 }

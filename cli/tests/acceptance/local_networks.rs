@@ -6,6 +6,7 @@ use crate::epochs::{govern, json, refusal};
 use crate::export::{export, verifies};
 use crate::network::{Testnet, binary, is_free, put, runtime};
 use crate::slots::Slot;
+use crate::wait::{require, until};
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -98,9 +99,7 @@ fn a_fork_has_the_state_of_its_source_under_another_chain_id() {
         let upgrade = format!("contract upgrade {token} {}", text(&fork.path("token.wasm")));
         assert_eq!(fork.run(&upgrade.split(' ').collect::<Vec<_>>()).await.code, Some(1));
         let takeover = format!("tx force --contract {token} --admin 0 --wait applied");
-        assert!(
-            refusal(&fork, &format!("{takeover} --from 1")).await.contains("only the first genesis account")
-        );
+        assert!(refusal(&fork, &format!("{takeover} --from 1")).await.contains("alone may force writes"));
         json(&fork, &takeover).await;
         json(&fork, &upgrade).await;
         let owner = Account(source.secret(1).public());
@@ -111,8 +110,13 @@ fn a_fork_has_the_state_of_its_source_under_another_chain_id() {
 
         let again = format!("testnet up -d {}", files.join(" "));
         assert!(refusal(&fork, &again).await.contains("already exists"));
-        let swapped = again.replace(text(&genesis), text(&fork.network.genesis_path()));
-        assert!(refusal(&fork, &format!("{swapped} --reset")).await.contains("can't fork"));
+        std::fs::copy(fork.network.genesis_path(), fork.path("other.json")).unwrap();
+        for (file, why) in
+            [(fork.network.genesis_path(), "would delete"), (fork.path("other.json"), "can't fork")]
+        {
+            let swapped = again.replace(text(&genesis), text(&file));
+            assert!(refusal(&fork, &format!("{swapped} --reset")).await.contains(why));
+        }
         assert_eq!(fork.text_at("n0", "replayed").await, None, "a bad snapshot leaves the network running");
     });
 }
@@ -134,7 +138,14 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
         json(&testnet, "testnet add").await;
         json(&testnet, "testnet load --for 1s --tps 20").await;
 
+        let positions = testnet.path("positions.json");
+        let words = ["state", "watch", "kept", "--positions", text(&positions)];
+        let watch = testnet.command(&words).spawn().unwrap();
+        until("the watch has started", async || require(positions.exists(), "no file")).await;
         let reverted = json(&testnet, "testnet revert seeded").await;
+        for said in [finish(watch).await, testnet.run(&words).await] {
+            assert!(said.code == Some(1) && said.stderr.contains("was reverted"), "{said:?}");
+        }
         assert_eq!(reverted["running"], serde_json::json!(["n0", "n1", "n2", "n3"]));
         testnet.network.refresh().unwrap();
         testnet.goes_on("after a revert").await;
@@ -188,7 +199,10 @@ fn a_temporary_network_has_every_feature_and_ends_with_its_owner() {
             command.env("TMPDIR", temporary.path());
             command
         };
-        assert_eq!(feed(&mut up(), "").await.json_after(1)["error"], "interrupted");
+        assert_eq!(
+            feed(&mut up(), "").await.json_after(1)["error"],
+            "interrupted by a signal or the end of stdin"
+        );
         let mut owner = up().stdin(Stdio::piped()).spawn().unwrap();
         let line = BufReader::new(owner.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
         let description: Description = serde_json::from_str(&line).unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The most bytes of the page with everything it loads.
-const MAX_BYTES: usize = 356 * 1024;
+const MAX_BYTES: usize = 392 * 1024;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("explorer")

@@ -161,7 +161,8 @@ fn types(page: &mut String, schemas: &Value) {
         writeln!(page, "### {name}\n\n{about}\n").unwrap();
         if schema["properties"].is_object() {
             fields(page, schema, "field");
-        } else {
+        }
+        if !schema["properties"].is_object() || schema["oneOf"].is_array() || schema["anyOf"].is_array() {
             choices(page, schema);
         }
     }

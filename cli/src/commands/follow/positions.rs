@@ -13,19 +13,43 @@ use witan_types::GroupId;
 /// Far more than the positions of all groups that a network can ever have.
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
+/// The watch that positions belong to.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Watch {
+    /// The ID of the root group's first block, which differs even between networks with one genesis.
+    pub(super) first_block: String,
+    /// The number of reverts, if this is known to be a local network.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) reverts: Option<u32>,
+    /// As `0x` hex.
+    pub(super) prefix: String,
+}
+
+impl Watch {
+    /// Why the positions of an earlier watch do not suit this one.
+    fn mismatch(&self, earlier: &Watch) -> Option<&'static str> {
+        if self.first_block != earlier.first_block {
+            Some("the positions are those of another network")
+        } else if self.reverts.zip(earlier.reverts).is_some_and(|(now, then)| now != then) {
+            Some("the network was reverted after the positions were saved")
+        } else {
+            (self.prefix != earlier.prefix).then_some("the positions are those of another prefix")
+        }
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct Contents {
-    chain: String,
-    /// As `0x` hex.
-    prefix: String,
+    #[serde(flatten)]
+    watch: Watch,
     positions: Vec<Bookmark>,
 }
 
 /// The positions after the printed changes, and their file.
 pub(super) struct Positions {
     path: PathBuf,
-    chain: String,
-    prefix: String,
+    watch: Watch,
     by_group: RefCell<BTreeMap<GroupId, Bookmark>>,
     /// Whether they cover every group. A resumed watch would skip the changes of a missing one.
     is_complete: Cell<bool>,
@@ -37,29 +61,26 @@ impl Positions {
     ///
     /// # Errors
     /// If it is invalid, or belongs to another chain or prefix.
-    pub(super) fn open(path: &Path, chain: String, prefix: String) -> Result<Positions, CliError> {
-        let refuse = |why: String| CliError::failed(format!("{why}\n{}", advice(path)));
+    pub(super) fn open(path: &Path, watch: Watch) -> Result<Positions, CliError> {
+        let invalid =
+            |why: &str| CliError::failed(format!("{} is no file of positions: {why}", path.display()));
         let mut saved = Vec::new();
         if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(CliError::failed(format!("--positions {}: expected a regular file", path.display())));
+            return Err(invalid("it is not a regular file"));
         } else if path.metadata().is_ok_and(|metadata| metadata.len() > 0) {
             let contents =
                 Document::read(path, MAX_FILE_BYTES).and_then(|document| document.json::<Contents>());
-            let contents = contents.map_err(|error| refuse(error.to_string()))?;
-            if contents.chain != chain {
-                return Err(refuse(
-                    "the positions are those of another network, or from before a revert".into(),
-                ));
-            } else if contents.prefix != prefix {
-                return Err(refuse("the positions are those of another prefix".into()));
+            let contents = contents.map_err(|error| invalid(&error.redacted().details()))?;
+            if let Some(why) = watch.mismatch(&contents.watch) {
+                return Err(CliError::failed(format!("{why}\n{}", advice(path))));
             } else if contents.positions.is_empty() {
-                return Err(refuse("the file lists no positions".into()));
+                return Err(invalid("it lists none"));
             }
             saved = contents.positions;
         }
         let by_group = RefCell::new(saved.iter().map(|it| (it.group, *it)).collect());
         let (is_complete, saved) = (Cell::new(false), RefCell::new(saved));
-        Ok(Positions { path: path.to_owned(), chain, prefix, by_group, is_complete, saved })
+        Ok(Positions { path: path.to_owned(), watch, by_group, is_complete, saved })
     }
 
     /// The positions in the file, if it has any.
@@ -87,7 +108,7 @@ impl Positions {
         if !self.is_complete.get() || positions == *self.saved.borrow() {
             return Ok(());
         }
-        let contents = Contents { chain: self.chain.clone(), prefix: self.prefix.clone(), positions };
+        let contents = Contents { watch: self.watch.clone(), positions };
         files::replace(&self.path, &(serde_json::to_string(&contents).map_err(CliError::failed)? + "\n"))?;
         self.saved.replace(contents.positions);
         Ok(())
@@ -111,7 +132,12 @@ mod tests {
     fn only_complete_positions_are_saved_and_they_resume_only_the_same_watch() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("positions.json");
-        let open = |chain: &str, prefix: &str| Positions::open(&path, chain.into(), prefix.into());
+        let open = |first_block: &str, prefix: &str| {
+            Positions::open(
+                &path,
+                Watch { first_block: first_block.into(), reverts: Some(0), prefix: prefix.into() },
+            )
+        };
         let [one, two] =
             [1, 2].map(|id| Bookmark { group: GroupId(id), height: 7, index: id, generation: None });
         let positions = open("c", "0x61").unwrap();
@@ -123,7 +149,9 @@ mod tests {
         assert_eq!(open("c", "0x61").unwrap().saved(), Some(vec![one, two]));
         assert!(open("d", "0x61").err().unwrap().to_string().contains("another network"));
         assert!(open("c", "0x62").err().unwrap().to_string().contains("another prefix"));
+        let after = |reverts| Positions::open(&path, Watch { reverts, ..positions.watch.clone() }).is_ok();
+        assert!(after(None) && !after(Some(1)));
         std::fs::write(&path, "{").unwrap();
-        assert!(open("c", "0x61").err().unwrap().to_string().contains("delete"));
+        assert!(open("c", "0x61").err().unwrap().to_string().contains("no file of positions"));
     }
 }

@@ -254,7 +254,10 @@ fn warnings(genesis: &Genesis) -> Vec<String> {
             names.len() < genesis.validators.len(),
             "several validators share a name, by which commands select them",
         ),
-        (genesis.devnet, "devnet is true: any client may inject faults"),
+        (
+            genesis.devnet,
+            "devnet is true: any client may inject faults, and the first account may overwrite any key or contract",
+        ),
         (!genesis.permissioned, open.as_str()),
     ];
     all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()

@@ -2,17 +2,16 @@
 
 use super::pipeline::{Answer, Fate, Network};
 use crate::commands::chain::acl;
-use crate::commands::remote::failed;
+use crate::commands::remote::{failed, first_block};
 use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use witan_ledger::configuration::WriteRules;
 use witan_rpc::methods::CheckPositions;
 use witan_rpc::{
-    At, Bookmark, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
-    TxStatusView,
+    Bookmark, Client, ClientError, GenesisView, Rejection, RpcError, TransactionState, TxStatusView,
 };
 use witan_testnet::failover::Failover;
 use witan_types::{BlockId, GroupId, Height, TxId};
@@ -21,8 +20,6 @@ use witan_types::{BlockId, GroupId, Height, TxId};
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// How long to wait before the same bytes go to a node that is not ready, in milliseconds.
 const NOT_READY_MS: u64 = 500;
-/// How long a node that has only just started may take to have its first block.
-const FIRST_BLOCK_WITHIN: Duration = Duration::from_secs(30);
 const METHOD_NOT_FOUND: i32 = -32601;
 
 /// Clients of the nodes, at least one.
@@ -61,20 +58,8 @@ impl Pool {
         self.client().shards().await
     }
 
-    /// The first block of the root group, whose chain every node has.
     pub(super) async fn first_block(&self) -> Result<BlockId, ClientError> {
-        let deadline = Instant::now() + FIRST_BLOCK_WITHIN;
-        loop {
-            match self.client().block(GroupId::ROOT, At::Height(1), TransactionDetail::None).await {
-                Err(ClientError::Rpc(error)) if error.retryable() && Instant::now() < deadline => {
-                    tokio::time::sleep(Duration::from_millis(NOT_READY_MS)).await;
-                }
-                Err(ClientError::Rpc(RpcError::Pruned { .. })) => {
-                    return self.client().seal(GroupId::ROOT, 1).await.map(|seal| seal.block_id);
-                }
-                answer => return answer.map(|block| block.block_id),
-            }
-        }
+        first_block(self.client()).await
     }
 
     fn client(&self) -> &Client {

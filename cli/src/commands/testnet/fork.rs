@@ -43,14 +43,16 @@ impl Source {
         context: &Context,
     ) -> Result<Source, CliError> {
         let refuse = |why: &str| CliError::failed(format!("can't fork {}: {why}", snapshot.display()));
+        let folder = replaced.and_then(|folder| folder.canonicalize().ok());
+        let is_doomed = |file: &&Path| {
+            file.canonicalize().ok().zip(folder.as_ref()).is_some_and(|(it, folder)| it.starts_with(folder))
+        };
+        if let Some(file) = [snapshot, genesis].into_iter().find(is_doomed) {
+            return Err(refuse(&format!("--reset would delete {}; copy it elsewhere first", file.display())));
+        }
         let genesis = genesis::read(genesis, context.output)?.genesis;
         if !snapshot.metadata().map_err(|error| refuse(&error.to_string()))?.is_file() {
             return Err(refuse("it is read twice, so it must be a regular file"));
-        }
-        if let (Ok(snapshot), Some(Ok(folder))) = (snapshot.canonicalize(), replaced.map(Path::canonicalize))
-            && snapshot.starts_with(folder)
-        {
-            return Err(refuse("it is in the folder of the network that the fork replaces; move it first"));
         }
         let state = with_progress(context.output, |report| NetworkState::read(snapshot, &genesis, report));
         Ok(Source { state: state.map_err(|error| refuse(&error.to_string()))?, genesis })

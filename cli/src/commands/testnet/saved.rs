@@ -14,13 +14,14 @@ Example:
   witan tx put greeting oops
   witan testnet revert seeded
 
-Running nodes stop for the copy and start again, which ends all injected faults.";
+Running nodes stop for the copy and start again, which ends all injected faults. The states are in the network's
+directory, so `witan testnet up --reset` deletes them.";
 
 pub(super) const REVERT_EXAMPLE: &str = "\
 Example:
   witan testnet revert seeded
 
-Everything since the save is lost: blocks, added nodes, and changes to keys and config.toml. The state stays saved.
+Everything since the save is lost: blocks, added nodes, and changes to keys, tokens and config.toml. The state stays saved.
 If any node was running, all run afterwards. Block time does not go back, so TTLs and deadlines may have passed.";
 
 pub(super) async fn save(label: &str, force: bool, context: &Context) -> Result<(), CliError> {
@@ -58,8 +59,11 @@ pub(super) fn list(delete: Option<&str>, context: &Context) -> Result<(), CliErr
     let (states, mut table) = (network.saved_states()?, Table::new(["LABEL", "SAVED", "NODES"]));
     for state in &states {
         let minutes = witan_testnet::unix_ms().saturating_sub(state.saved_at_ms) / 60_000;
-        let age =
-            if minutes < 120 { format!("{minutes} min ago") } else { format!("{} h ago", minutes / 60) };
+        let age = match minutes {
+            0 => "just now".into(),
+            1..120 => format!("{minutes} min ago"),
+            _ => format!("{} h ago", minutes / 60),
+        };
         table.row([state.label.clone(), age, state.nodes.join(" ")]);
     }
     context

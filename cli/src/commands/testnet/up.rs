@@ -29,17 +29,19 @@ const READY_PER_NODE: Duration = Duration::from_secs(4);
 /// If it can't be made or started, or a node has no block in time.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let (protocol, source) = (args.protocol()?, read_source(&args, context)?);
-    let signal = interrupted()?;
+    let interrupted = interrupted()?;
     if !args.temporary {
         let mut network = prepare(&args, source.as_ref(), context).await?;
-        return supervise(&mut network, &args, (protocol, source), signal, context).await;
+        return supervise(&mut network, &args, (protocol, source), interrupted, context).await;
     }
     let directory = temporary::directory()?;
     let context = &context.in_dir(directory.path().to_owned());
     let mut network = prepare(&args, source.as_ref(), context).await?;
+    let mut quit = signal(SignalKind::quit()).map_err(CliError::failed)?;
     let end = async {
         tokio::select! {
-            () = signal => {}
+            () = interrupted => {}
+            _ = quit.recv() => {}
             () = temporary::parent_gone() => {}
         }
     };
@@ -74,7 +76,7 @@ async fn supervise(
     let (mut end, is_fork) = (std::pin::pin!(end), source.is_some());
     let started = tokio::select! {
         started = Box::pin(bring_up(network, protocol, source, context)) => started,
-        () = &mut end => Err(CliError::failed("interrupted")),
+        () = &mut end => Err(CliError::failed(if args.temporary { "interrupted by a signal or the end of stdin" } else { "interrupted" })),
     };
     match &started {
         // A part of the source's state must not pass for all of it.
@@ -172,6 +174,13 @@ async fn create_or_open(
     context: &Context,
 ) -> Result<Network, CliError> {
     let spec = args.spec(source.map(Source::shards), context);
+    if args.reset
+        && let Ok(saved) = context.network().and_then(|network| Ok(network.saved_states()?))
+        && !saved.is_empty()
+    {
+        let labels: Vec<String> = saved.into_iter().map(|state| state.label).collect();
+        context.output.note(&format!("--reset also deletes the saved states: {}", labels.join(", ")));
+    }
     if let Some(source) = source {
         return source.create(&spec).await;
     }

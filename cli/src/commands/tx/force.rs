@@ -10,12 +10,16 @@ use witan_rpc::At;
 use witan_types::force::ForcedValue;
 use witan_types::{Account, Key, Op};
 
+pub(super) const USAGE: &str = "witan tx force [OPTIONS] <KEY> <VALUE>
+       witan tx force [OPTIONS] --contract <ADDRESS> --admin <ACCOUNT>";
+
 pub(super) const EXAMPLE: &str = "\
 Example:
   witan tx force @witan1.../name alice
   witan tx force --contract witan1... --admin 0    Then rehearse `witan contract upgrade`
 
-Only development account 0 of a local network may force writes. They ignore owners and grants, and cannot change balances.";
+Only development account 0 of a local network may force writes. They ignore owners and grants. A key that starts
+with @ must be under an account's full address or in a contract's storage, and must not be a balance.";
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
@@ -41,6 +45,14 @@ impl Args {
             return Ok(Op::ForceContract { contract, code, admin });
         }
         let key = text::bytes(self.key.as_deref().unwrap_or_default(), hex).map_err(CliError::Usage)?;
-        Ok(Op::Force { key: Key(key), value: ForcedValue::Bytes(self.value.read(hex)?) })
+        let key = Key(key);
+        if key
+            .owner()
+            .and_then(|owner| owner.parse().ok())
+            .is_some_and(|owner| key == Key::balance_of(&owner))
+        {
+            return Err(CliError::Usage("a balance cannot be forced: use `witan tx transfer`".into()));
+        }
+        Ok(Op::Force { key, value: ForcedValue::Bytes(self.value.read(hex)?) })
     }
 }

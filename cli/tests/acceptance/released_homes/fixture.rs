@@ -212,7 +212,7 @@ fn relocate(network: &Path, port_base: u16) {
             ports.insert(port.to_string(), new);
             *port = new.into();
         }
-        // The documented step for a validator's home that was copied: "Moving a home" in docs/operating.md.
+        // The documented step for a validator's home that was copied: "Moving a home" in docs/recovery.md.
         fs::remove_file(home.join("data/consensus/ORIGINAL")).unwrap();
         with_addresses.push(home.join("config.toml"));
         node["home"] = json!(home);

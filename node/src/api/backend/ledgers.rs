@@ -138,14 +138,14 @@ impl Ledgers {
         if !transaction.is_forced() {
             return Ok(());
         }
-        let detail = match self.genesis.forcing_account() {
-            None => "forced writes exist only on a devnet".into(),
+        let expected = match self.genesis.forcing_account() {
+            None => "no forced write, because this network is not a devnet".into(),
             Some(account) if account != transaction.signer => {
-                format!("only the first genesis account, {account}, may force writes")
+                format!("a signature of the first genesis account, {account}, which alone may force writes")
             }
             Some(_) => return Ok(()),
         };
-        Err(RpcError::rejected(witan_rpc::Rejection::ForbiddenKey, detail))
+        Err(RpcError::parameter("tx", expected))
     }
 
     /// Withholds a rejection that rests on the network's configuration while this node's copy of it may be outdated.

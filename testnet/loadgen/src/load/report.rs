@@ -158,13 +158,18 @@ impl fmt::Display for LoadReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{} transactions in {:.0} s at {} tx/s, {} bytes each: {:.0} tx/s committed, {} % cross-shard",
+            "{} transactions in {:.0} s at {} tx/s, {} bytes each: {:.0} tx/s committed, {}% cross-shard{}",
             self.due,
             self.seconds,
             self.offered_per_s,
             self.tx_bytes,
             self.tx_per_s,
-            self.cross_shard_percent
+            self.cross_shard_percent,
+            if self.requested_cross_shard_percent > 0 && self.engines.len() == 1 {
+                " (one shard owns every slot)"
+            } else {
+                ""
+            }
         )?;
         writeln!(
             f,

@@ -15,7 +15,7 @@ use witan_checks::check::acknowledged;
 const SAVED: &str = ".saved";
 const STAGING: &str = ".staging";
 /// The state of a node. Its log and the user's own files are not part of it.
-const HOME_ENTRIES: [&str; 5] = ["config.toml", "genesis.json", "keys", "data", "signed"];
+const HOME_ENTRIES: [&str; 6] = ["config.toml", "genesis.json", "tokens.json", "keys", "data", "signed"];
 
 /// A saved state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

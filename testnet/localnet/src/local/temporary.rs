@@ -21,12 +21,20 @@ enum Started {
 
 /// The process that owns the network. It removes the network once its standard input closes.
 #[derive(Debug)]
-struct Supervisor(Child);
+struct Supervisor {
+    child: Child,
+    /// The command that stops the network, and its directory, in case the process was killed.
+    fallback: Option<(Command, PathBuf)>,
+}
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
         // Waiting closes standard input first.
-        self.0.wait().ok();
+        self.child.wait().ok();
+        if let Some((mut down, dir)) = self.fallback.take().filter(|(_, dir)| dir.exists()) {
+            down.output().ok();
+            std::fs::remove_dir_all(dir).ok();
+        }
     }
 }
 
@@ -70,10 +78,14 @@ impl TemporaryNetwork {
             let advice = "put `witan` on the PATH, or set WITAN_BINARY";
             LocalError::Unable(format!("cannot run {}: {error}; {advice}", binary.display()))
         })?;
-        let mut supervisor = Supervisor(child);
-        let line = supervisor.0.stdout.take().and_then(|output| BufReader::new(output).lines().next()?.ok());
+        let mut supervisor = Supervisor { child, fallback: None };
+        let line =
+            supervisor.child.stdout.take().and_then(|output| BufReader::new(output).lines().next()?.ok());
         match line.and_then(|line| serde_json::from_str(&line).ok()) {
             Some(Started::Up { dir, name }) => {
+                let mut down = Command::new(binary);
+                down.args(["testnet", "down", "--name", &name, "--dir"]).arg(&dir);
+                supervisor.fallback = Some((down, dir.clone()));
                 let network = Network::open(&dir, &name)?.with_binary(binary);
                 Ok(TemporaryNetwork { network, _supervisor: supervisor })
             }

@@ -28,7 +28,7 @@ Node i uses three ports (P2P, RPC, metrics), starting at --port-base + 10 * i. A
 --port-base moves it only if they are taken, for example by the network that it was copied from.
 
 A fork has the keys, balances and contracts of its source, and as many shards unless -s is given. Its chain ID,
-validators, history, versions and permissions are new. `witan tx force` changes keys and contracts of any owner.
+validators, parameters, permissions, history and versions are new. `witan tx force` changes any owner's keys and contracts.
 
 With primary-backup, the root group runs paxos and each shard gets two validators. The others are spares.
 
@@ -79,7 +79,7 @@ pub(in crate::commands::testnet) struct Args {
     /// Return once every node has committed a block, and leave the nodes running
     #[arg(long, short)]
     pub(super) detach: bool,
-    /// First delete any existing network of this name, including its keys and data
+    /// First delete any existing network of this name, including its keys, data and saved states
     #[arg(long)]
     pub(super) reset: bool,
     /// Raise the protocol version: a number, or latest for every feature [default: the lowest that has the engines]

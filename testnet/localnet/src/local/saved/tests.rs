@@ -26,12 +26,18 @@ fn a_revert_restores_the_state_and_keeps_logs_and_the_users_files() {
     assert!(read(&network, "n0/data/consensus/ORIGINAL").is_some());
     let before = network.description().clone();
     for round in 1..=2 {
-        let later = ["n0/data/ledger/a", "n0/data/ledger/b", "n1/signed/1", acknowledged::FILE_NAME];
+        let later = [
+            "n0/data/ledger/a",
+            "n0/data/ledger/b",
+            "n1/signed/1",
+            "n1/tokens.json",
+            acknowledged::FILE_NAME,
+        ];
         let kept = ["n0/node.log", "n0/mine", "mine"];
         later.iter().chain(&kept).for_each(|path| write(&network, path, "new"));
         network.add_follower().unwrap();
         network.revert("before").unwrap();
-        assert_eq!(later.map(|path| read(&network, path)), [Some("old".into()), None, None, None]);
+        assert_eq!(later.map(|path| read(&network, path)), [Some("old".into()), None, None, None, None]);
         assert!(kept.iter().all(|path| read(&network, path).is_some()));
         assert!(
             read(&network, "n0/data/consensus/ORIGINAL").is_none() && !network.folder().join("n2").exists()

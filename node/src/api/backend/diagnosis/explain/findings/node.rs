@@ -54,7 +54,7 @@ pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
         );
         let fix = "Stop writing, and compare the members with `witan testnet check`: some are Byzantine or have lost \
          their voting records, for example by restoring data/consensus. See \"A forked chain\" in \
-         docs/operating.md for recovery."
+         docs/recovery.md for recovery."
             .to_owned();
         found.push(critical("FORKED", Some(group.group), &[me], text, fix));
     }
