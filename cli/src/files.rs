@@ -36,6 +36,16 @@ pub(crate) fn create(path: &Path, text: &str, mode: u32) -> Result<(), CliError>
     write().map_err(|error| refuse(path, &error))
 }
 
+/// Checks that [`replace`] can create its file beside `path`.
+///
+/// # Errors
+/// If it cannot.
+pub(crate) fn require_replaceable(path: &Path) -> Result<(), CliError> {
+    let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    // The whole error would name the temporary file.
+    stage(&target, "").map(drop).map_err(|error| refuse(path, &error.kind().into()))
+}
+
 /// Replaces a file, or the target of a symbolic link, and keeps its owner and mode.
 ///
 /// # Errors

@@ -245,23 +245,27 @@ async fn print_until<S: Follow>(
     };
     tokio::select! {
         _ = interrupted.recv() => Ok(()),
-        () = rewound(context) => Err(CliError::failed("the local network was reverted or reset, so its heights repeat: start again")),
+        () = rewound(&hosts.contact, context) => Err(CliError::failed("the local network was reverted or reset, so its heights repeat: start again")),
         result = print_all(hosts, group, context, print) => result,
     }
 }
 
 /// Ends when the local network that is followed has been reverted or recreated. A subscription would resume at its old
 /// height, and skip the new blocks below it.
-async fn rewound(context: &Context) {
+async fn rewound(contact: &Contact, context: &Context) {
     let incarnation = |network: Network| {
         let created = network.genesis_path().metadata().and_then(|file| file.modified()).ok()?;
         Some((created, network.description().reverts))
     };
-    let is_followed = |network: &Network| {
-        context.rpcs().all(|url| network.description().nodes.iter().any(|node| node.rpc == url))
+    let local =
+        context.network().ok().and_then(|it| Some((it.description().chain.clone(), incarnation(it)?)));
+    let is_followed = async |chain: &str| {
+        let genesis = contact.ask(async |node| node.genesis().await).await;
+        genesis.is_ok_and(|genesis| genesis.chain.to_string() == chain)
     };
-    let Some(first) = context.network().ok().filter(is_followed).and_then(incarnation) else {
-        return std::future::pending().await;
+    let first = match local {
+        Some((chain, first)) if is_followed(&chain).await => first,
+        _ => std::future::pending().await,
     };
     while context.network().ok().and_then(incarnation).is_none_or(|now| now == first) {
         tokio::time::sleep(PAUSE).await;

@@ -1,8 +1,8 @@
 //! Leads from a command in the wrong place, such as `witan put`, to the right one.
 
-use clap::Command;
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, Command};
 use std::ffi::OsString;
 
 /// The words of other key-value tools, and those with an obvious meaning among several.
@@ -21,7 +21,12 @@ const HABITS: [(&[&str], &str); 9] = [
 /// Adds the commands that an unknown subcommand may mean to its error.
 pub(super) fn commands(root: &Command, line: &[OsString], mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let before = line.iter().skip(1).take_while(|typed| **typed != **word);
+    let takes_value = |flag: &OsString| {
+        let is_named = |arg: &&Arg| arg.get_long().is_some_and(|long| *flag == *format!("--{long}"));
+        root.get_arguments().find(is_named).is_some_and(|arg| arg.get_action().takes_values())
+    };
+    let words = line.iter().zip(line.iter().skip(1)).filter(|(flag, _)| !takes_value(flag));
+    let before = words.map(|(_, typed)| typed).take_while(|typed| **typed != **word);
     let typed_parent = before.filter_map(|typed| root.find_subcommand(typed)).map(Command::get_name).next();
     let habit = HABITS.iter().find(|(words, _)| words.contains(&word.as_str()));
     let parents = root.get_subcommands().filter(|parent| parent.find_subcommand(word).is_some());
@@ -55,6 +60,7 @@ mod tests {
             ("witan get a", "`witan state get`?"),
             ("witan state put a b", "`witan tx put`?"),
             ("witan testnet restore a", "`witan testnet revert`?"),
+            ("witan --name testnet put a b", "`witan tx put`?"),
             ("witan up", "`witan testnet up`?"),
             ("witan deploy a.wasm", "`witan contract deploy`?"),
         ] {

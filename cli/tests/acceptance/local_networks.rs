@@ -139,7 +139,8 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
         json(&testnet, "testnet load --for 1s --tps 20").await;
 
         let positions = testnet.path("positions.json");
-        let words = ["state", "watch", "kept", "--positions", text(&positions)];
+        let url = testnet.network.node("n0").unwrap().rpc.replace("127.0.0.1", "localhost");
+        let words = ["state", "watch", "kept", "--positions", text(&positions), "--rpc", &url];
         let watch = testnet.command(&words).spawn().unwrap();
         until("the watch has started", async || require(positions.exists(), "no file")).await;
         let reverted = json(&testnet, "testnet revert seeded").await;

@@ -31,8 +31,8 @@ impl Watch {
     fn mismatch(&self, earlier: &Watch) -> Option<&'static str> {
         if self.first_block != earlier.first_block {
             Some("the positions are those of another network")
-        } else if self.reverts.zip(earlier.reverts).is_some_and(|(now, then)| now != then) {
-            Some("the network was reverted after the positions were saved")
+        } else if self.reverts.is_some_and(|now| now != earlier.reverts.unwrap_or(0)) {
+            Some("the network was reverted, and the positions may be from before")
         } else {
             (self.prefix != earlier.prefix).then_some("the positions are those of another prefix")
         }
@@ -61,7 +61,7 @@ impl Positions {
     ///
     /// # Errors
     /// If it is invalid, or belongs to another chain or prefix.
-    pub(super) fn open(path: &Path, watch: Watch) -> Result<Positions, CliError> {
+    pub(super) fn open(path: &Path, mut watch: Watch) -> Result<Positions, CliError> {
         let invalid =
             |why: &str| CliError::failed(format!("{} is no file of positions: {why}", path.display()));
         let mut saved = Vec::new();
@@ -76,8 +76,10 @@ impl Positions {
             } else if contents.positions.is_empty() {
                 return Err(invalid("it lists none"));
             }
+            watch.reverts = watch.reverts.or(contents.watch.reverts);
             saved = contents.positions;
         }
+        files::require_replaceable(path)?;
         let by_group = RefCell::new(saved.iter().map(|it| (it.group, *it)).collect());
         let (is_complete, saved) = (Cell::new(false), RefCell::new(saved));
         Ok(Positions { path: path.to_owned(), watch, by_group, is_complete, saved })
@@ -151,6 +153,12 @@ mod tests {
         assert!(open("c", "0x62").err().unwrap().to_string().contains("another prefix"));
         let after = |reverts| Positions::open(&path, Watch { reverts, ..positions.watch.clone() }).is_ok();
         assert!(after(None) && !after(Some(1)));
+        let elsewhere = Positions::open(&path, Watch { reverts: None, ..positions.watch.clone() }).unwrap();
+        assert_eq!(elsewhere.watch.reverts, Some(0), "a run without the network's directory keeps the count");
+        assert!(positions.watch.mismatch(&Watch { reverts: None, ..positions.watch.clone() }).is_none());
+        let reverted = Watch { reverts: Some(1), ..positions.watch.clone() };
+        assert!(reverted.mismatch(&Watch { reverts: None, ..reverted.clone() }).is_some());
+        assert!(Positions::open(&folder.path().join("missing/file"), reverted).is_err());
         std::fs::write(&path, "{").unwrap();
         assert!(open("c", "0x61").err().unwrap().to_string().contains("no file of positions"));
     }

@@ -40,7 +40,7 @@ A permissioned genesis lists the validators and a few spare followers for `witan
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(in crate::commands::testnet) struct Args {
-    /// Number of validators [default: 4, or 1 with --temporary]
+    /// Number of validators [default: 4]
     #[arg(long, short = 'n', value_name = "COUNT")]
     nodes: Option<usize>,
     /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup [default: hotstuff]
@@ -91,8 +91,8 @@ pub(in crate::commands::testnet) struct Args {
     /// Genesis file of the network that --fork copies
     #[arg(long, value_name = "FILE", requires = "fork")]
     fork_genesis: Option<PathBuf>,
-    /// For tests: use free ports, --protocol latest and a private directory, and delete everything at exit. Also exits when a
-    /// piped stdin closes. With --json, prints one line
+    /// For tests: default to one validator, free ports and --protocol latest, in a private directory that is deleted at exit.
+    /// Also exits when a piped stdin closes. With --json, prints one line
     #[arg(long, conflicts_with_all = ["detach", "reset"])]
     pub(in crate::commands::testnet) temporary: bool,
 }

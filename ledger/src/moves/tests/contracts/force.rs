@@ -21,7 +21,6 @@ fn forced_values_behave_like_those_that_ops_build() {
     let forced = network.outcome_of(vec![
         force("{t}list", ForcedValue::List(vec![b"a".into()])),
         force("{t}count", ForcedValue::Counter(-2)),
-        force("{t}lease", ForcedValue::Expiring { bytes: b"x".into(), ttl_ms: 600_000 }),
     ]);
     assert_eq!(forced.reason(), None);
     network.enact(Action::OpenPrefix { prefix: b"{t}".into() });
@@ -32,9 +31,12 @@ fn forced_values_behave_like_those_that_ops_build() {
     ]);
     assert_eq!(network.entry("{t}list").unwrap().value, Value::List(vec![b"a".into(), b"b".into()]));
     assert_eq!(network.entry("{t}count").unwrap().value, Value::Counter(3));
-    assert!(network.entry("{t}lease").is_some());
-    network.now_ms += 600_000;
-    network.round();
+    let lease = force("{t}lease", ForcedValue::Expiring { bytes: b"x".into(), ttl_ms: 600_000 });
+    let shard = network.shard_of(&"{t}".into());
+    network.run(shard, vec![lease]);
+    let expires_at_ms = network.ledger(shard).tip().time_ms + 600_000;
+    assert_eq!(network.entry("{t}lease").unwrap().expires_at_ms(), Some(expires_at_ms));
+    network.until_settled();
     assert_eq!(network.entry("{t}lease"), None);
 }
 
@@ -95,7 +97,7 @@ fn a_forced_write_waits_for_a_prepared_call_of_its_contract() {
     network.receive(2);
     let forced = network.signed(vec![force_number(b, 9)]);
     let stopped = network.block(2, vec![forced.clone()]).deferred;
-    assert!(matches!(stopped.as_slice(), [(_, Stopped::Lock(_))]), "{stopped:?}");
+    assert!(matches!(stopped.as_slice(), [(_, Stopped::Key(_))]), "{stopped:?}");
     network.finish(&calls);
     network.block(2, vec![forced]);
     assert_eq!(network.number(b), 9);

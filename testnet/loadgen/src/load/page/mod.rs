@@ -228,7 +228,7 @@ mod tests {
             "raft (crash)",
             "&lt;n1&gt;",
             "two cores",
-            "20 %, 100 of them",
+            "20 % of the committed transactions (100)",
             "class=\"bad\"",
         ] {
             assert!(page.contains(shown), "{shown}");
