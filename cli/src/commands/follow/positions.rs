@@ -116,7 +116,7 @@ impl Positions {
         Ok(())
     }
 
-    /// What to do if the node cannot serve the positions.
+    /// The remedy for positions that the node cannot serve.
     pub(super) fn advice(&self) -> String {
         advice(&self.path)
     }

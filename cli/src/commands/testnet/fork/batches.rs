@@ -12,7 +12,7 @@ use witan_types::{Account, GroupId, Key, Op, Wire as _, sha256};
 /// The size of a batch's ops, unless it has only one. Both leave room for the rest of a transaction.
 const MAX_BATCH_BYTES: usize = MAX_CODE_BYTES;
 
-/// What a fork has copied.
+/// The numbers of keys, balances and contracts that a fork has copied.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     pub(super) keys: u64,

@@ -223,7 +223,7 @@ impl Args {
         }
     }
 
-    /// What the existing network can't become.
+    /// Describes the existing network if the options contradict it.
     fn contradictions(&self, layout: &Layout) -> Option<String> {
         let validators = layout.validators;
         let wanted = |group: GroupId| {
@@ -251,7 +251,7 @@ impl Args {
             .then(|| format!("{validators} validators running {engine}{groups}{members}"))
     }
 
-    /// Who is in the groups whose members are given, as the existing network has them.
+    /// Describes the current members of the groups that `--group-nodes` names.
     fn members(&self, layout: &Layout) -> String {
         let told = |(group, _): &(GroupId, Vec<u16>)| {
             let entry = layout.groups.iter().find(|entry| entry.id == group.0);
@@ -261,7 +261,7 @@ impl Args {
         self.group_nodes.iter().map(told).collect()
     }
 
-    /// What is wrong with members that no network of this size has.
+    /// The error for a member in `--group-nodes` that is not a validator.
     fn unknown_member(&self, layout: &Layout) -> Option<String> {
         let count = self.nodes.unwrap_or(layout.validators);
         let is_unknown = |place: &&u16| usize::from(**place) >= count;
