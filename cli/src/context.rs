@@ -10,7 +10,6 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use witan_rpc::{ClientOptions, TrustRoots, redact_url};
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
-use witan_types::ChainId;
 
 /// The help heading of the flags that select a network or a node.
 const CONNECTION: &str = "Connection options";
@@ -87,12 +86,6 @@ impl Context {
             dir,
             name,
         })
-    }
-
-    /// How often the local network was reverted, if it has this chain ID. Its heights repeat after each revert.
-    pub(crate) fn reverts(&self, chain: ChainId) -> Option<u32> {
-        let network = self.network().ok().filter(|it| it.description().chain == chain.to_string());
-        network.map(|it| it.description().reverts)
     }
 
     /// Warns if the command may read a local network whose fork or revert is unfinished.

@@ -4,6 +4,7 @@
 //! config.toml          node-local settings
 //! genesis.json         the parameters on which all validators agree
 //! tokens.json          the named RPC tokens, if there are any
+//! incarnation          in a local network, the ID that a revert or a reset changes
 //! keys/node.key        the network identity key
 //! keys/validator.key   the consensus signing key; a node without one is a follower
 //! keys/validator-next.key   the key that replaces it, during a rotation
@@ -21,11 +22,13 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use witan_rpc::server::TlsIdentity;
 use witan_rpc::server::Token;
+use witan_rpc::view::Incarnation;
 use witan_types::{Genesis, NodeId, SecretKey};
 
 /// The file name of [`Home::snapshot_marker_path`].
 pub(crate) const SNAPSHOT_MARKER: &str = "LAST-SNAPSHOT";
 const MAX_CERTIFICATE_BYTES: u64 = 1024 * 1024;
+const MAX_INCARNATION_BYTES: u64 = 64;
 
 /// A node's home directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -201,6 +204,20 @@ impl Home {
     /// If the file cannot be read or is invalid.
     pub fn genesis(&self) -> Result<Genesis, NodeError> {
         read_genesis(&self.genesis_path())
+    }
+
+    /// Reads the incarnation, which only the homes of a local network have.
+    pub(crate) fn incarnation(&self) -> Result<Option<Incarnation>, NodeError> {
+        let path = self.root.join("incarnation");
+        if !exists(&path)? {
+            return Ok(None);
+        }
+        let mut text = String::new();
+        let invalid = |_| std::io::Error::other("expected the 16 hex digits that `witan testnet` writes");
+        File::open(&path)
+            .and_then(|file| file.take(MAX_INCARNATION_BYTES).read_to_string(&mut text))
+            .and_then(|_| text.trim().parse().map(Some).map_err(invalid))
+            .map_err(NodeError::file("read", &path))
     }
 
     /// Loads the node's keys. `password` is used only for encrypted keys.

@@ -457,6 +457,7 @@ impl Starting<'_> {
             keys: self.validator_keys.iter().map(SecretKey::public).collect(),
             genesis: self.genesis.clone(),
             chain: self.genesis.chain(),
+            incarnation: self.home.incarnation()?,
             shared: Arc::clone(shared),
             stores: Stores {
                 all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),

@@ -295,8 +295,8 @@ pub enum RpcError {
         /// What failed.
         detail: String,
     },
-    /// A position or cursor follows blocks that a recovery discarded.
-    #[error("a recovery abandoned the part of group {group}'s chain that was read")]
+    /// A position or cursor follows blocks that a recovery discarded, or predates a local network's revert or reset.
+    #[error("a recovery, revert or reset abandoned the part of group {group}'s chain that was read")]
     Abandoned {
         /// The group.
         group: GroupId,

@@ -23,7 +23,7 @@ mod transaction;
 mod write_rules;
 
 pub use admin::{LogFilter, PeerChange, Stopping, Voting};
-pub use bookmark::{Bookmark, CheckedPositions, Generation};
+pub use bookmark::{Bookmark, CheckedPositions, Generation, Incarnation};
 pub use chain::{
     BlockPage, BlockTransactions, BlockView, FullTransaction, GenesisView, GroupEngine, SealView, TextId,
 };

@@ -13,13 +13,13 @@ pub const MAX_FORCED_ITEMS: usize = MAX_VALUE_BYTES / size_of::<u32>();
 /// The value of an [`Op::Force`].
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum ForcedValue {
-    /// What a put writes.
+    /// A byte string.
     Bytes(#[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")] Vec<u8>),
-    /// What appends build: at least one item, oldest first.
+    /// A list of at least one item, oldest first.
     List(#[borsh(deserialize_with = "bounded::<MAX_FORCED_ITEMS, _, _>")] Vec<Vec<u8>>),
-    /// What adds count.
+    /// A counter.
     Counter(i128),
-    /// What a put with a TTL writes.
+    /// A byte string with a TTL.
     Expiring {
         /// The bytes.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]

@@ -30,7 +30,6 @@ use witan_rpc::{
     AccountTransaction, BlockNews, Bookmark, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
     TransactionNews, TransactionState, TxStatusView,
 };
-use witan_testnet::local::Network;
 use witan_types::{Account, GroupId, Height, TxId};
 
 /// How long to wait before a node that is away is tried again.
@@ -148,12 +147,8 @@ pub(crate) async fn state(
     let contact = Contact::find(context)?;
     let positions = match positions {
         Some(path) => {
-            let chain = contact.ask(async |node| node.genesis().await).await?.chain;
             let first_block = contact.ask(first_block).await?.to_string();
-            Some(Positions::open(
-                path,
-                Watch { first_block, reverts: context.reverts(chain), prefix: prefix.clone() },
-            )?)
+            Some(Positions::open(path, Watch { first_block, prefix: prefix.clone() })?)
         }
         None => None,
     };
@@ -245,30 +240,7 @@ async fn print_until<S: Follow>(
     };
     tokio::select! {
         _ = interrupted.recv() => Ok(()),
-        () = rewound(&hosts.contact, context) => Err(CliError::failed("the local network was reverted or reset, so its heights repeat: start again")),
         result = print_all(hosts, group, context, print) => result,
-    }
-}
-
-/// Ends when the local network that is followed has been reverted or recreated. A subscription would resume at its old
-/// height, and skip the new blocks below it.
-async fn rewound(contact: &Contact, context: &Context) {
-    let incarnation = |network: Network| {
-        let created = network.genesis_path().metadata().and_then(|file| file.modified()).ok()?;
-        Some((created, network.description().reverts))
-    };
-    let local =
-        context.network().ok().and_then(|it| Some((it.description().chain.clone(), incarnation(it)?)));
-    let is_followed = async |chain: &str| {
-        let genesis = contact.ask(async |node| node.genesis().await).await;
-        genesis.is_ok_and(|genesis| genesis.chain.to_string() == chain)
-    };
-    let first = match local {
-        Some((chain, first)) if is_followed(&chain).await => first,
-        _ => std::future::pending().await,
-    };
-    while context.network().ok().and_then(incarnation).is_none_or(|now| now == first) {
-        tokio::time::sleep(PAUSE).await;
     }
 }
 

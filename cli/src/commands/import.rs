@@ -136,9 +136,8 @@ async fn load(
     let mut pool = Pool::find(context)?;
     let genesis = pool.genesis().await.map_err(failed)?;
     let first_block = pool.first_block().await.map_err(failed)?;
-    let reverts = context.reverts(genesis.chain).filter(|count| *count > 0).map(|count| format!(" {count}"));
     let binding = Binding {
-        chain: format!("{} {first_block}{}", genesis.chain, reverts.unwrap_or_default()),
+        chain: format!("{} {first_block}", genesis.chain),
         file: input.fingerprint().map_err(|error| args.file_error(&error))?,
         signer: signer.to_string(),
     };

@@ -13,9 +13,10 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
+use witan_rpc::parameter::Order;
 use witan_rpc::{Wait, Writer};
 use witan_testnet::local::{Description, TemporaryNetwork};
-use witan_types::{Account, Key, NEWEST_PROTOCOL, Op, SecretKey};
+use witan_types::{Account, GroupId, Key, NEWEST_PROTOCOL, Op, SecretKey};
 
 async fn writer(testnet: &Testnet, account: usize) -> Writer {
     Writer::connect(vec![testnet.client("n0")], testnet.secret(account)).await.unwrap()
@@ -143,9 +144,14 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
         let words = ["state", "watch", "kept", "--positions", text(&positions), "--rpc", &url];
         let watch = testnet.command(&words).spawn().unwrap();
         until("the watch has started", async || require(positions.exists(), "no file")).await;
+        let client = testnet.client("n1");
+        let page = async |cursor| client.blocks(GroupId(1), None, Order::Asc, 1, cursor).await;
+        let cursor = page(None).await.unwrap().next_cursor;
+        page(cursor.clone()).await.unwrap();
         let reverted = json(&testnet, "testnet revert seeded").await;
+        assert_eq!(page(cursor).await.unwrap_err().rpc().unwrap().reason(), "ABANDONED");
         for said in [finish(watch).await, testnet.run(&words).await] {
-            assert!(said.code == Some(1) && said.stderr.contains("was reverted"), "{said:?}");
+            assert!(said.code == Some(1) && said.stderr.contains("revert or reset abandoned"), "{said:?}");
         }
         assert_eq!(reverted["running"], serde_json::json!(["n0", "n1", "n2", "n3"]));
         testnet.network.refresh().unwrap();
@@ -155,7 +161,8 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
             assert_eq!(values, (Some("1".into()), None));
         }
         assert_eq!(testnet.client("n0").membership().await.unwrap().protocol, 2);
-        assert_eq!(json(&testnet, &import).await["loadedBefore"], 0, "the journal is from before the revert");
+        assert!(refusal(&testnet, &import).await.contains("--again"));
+        assert_eq!(json(&testnet, &format!("{import} --again")).await["loadedBefore"], 0);
         json(&testnet, "testnet check --for 1s").await;
 
         testnet.network.mark_incomplete("half done").unwrap();

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from network import REPOSITORY, assert_removed, leftovers, wait_until_removed
-from witan import Force, ForceContract
+from witan import Force, ForceContract, RpcError
 from witan.testing import NetworkError, TemporaryNetwork
 
 HOLD = """
@@ -70,6 +70,21 @@ def test_commands_and_saved_states_ignore_the_callers_settings(monkeypatch):
         with pytest.raises(NetworkError, match=r"exited with status 1: .*missing"):
             network.revert("missing")
     assert_removed(network.description)
+
+
+def test_a_watch_fails_after_a_revert_instead_of_skipping_the_repeated_heights():
+    with TemporaryNetwork() as network:
+        client = network.client()
+        network.save("empty")
+        with client.watch("k") as changes:
+            client.put("k", "lost")
+            next(changes)
+            positions = changes.positions()
+        network.revert("empty")
+        for value in "abc":
+            client.put("k", value)
+        with pytest.raises(RpcError, match="abandoned"), client.watch("k", since=positions) as changes:
+            next(changes)
 
 
 def test_the_outcomes_of_a_forks_forced_writes_verify(tmp_path):

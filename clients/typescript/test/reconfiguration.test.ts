@@ -136,6 +136,8 @@ test("proofs and subscriptions cover a shard that is added and then retired", { 
     await until("shard 3 is closed", () => client.call("node_status"), ({ groups }) => groups.every(({ group }) => group !== 3));
     assert.equal((await fresh().verifyOutcome(outcome, txId)).group, 3);
     const { height } = await client.call("chain_getBlock", { group: 3, at: "latest" });
-    assert.deepEqual((await follow()).positions().at(-1), { group: 3, height: height + 1, index: 2 ** 32 - 1, generation: "0" });
+    const { generation, ...end } = (await follow()).positions().at(-1) ?? assert.fail();
+    assert.deepEqual(end, { group: 3, height: height + 1, index: 2 ** 32 - 1 });
+    assert.match(generation ?? "", /^0@/);
   });
 });

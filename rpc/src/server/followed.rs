@@ -2,6 +2,7 @@
 
 use super::Lineage;
 use crate::error::RpcError;
+use crate::view::Incarnation;
 use crate::view::{
     AccountTransaction, ContractEvent, HandoffView, Position, ReadPoint, ScanItem, TxStatusView,
 };
@@ -131,6 +132,11 @@ pub trait Followed: Send + Sync + 'static {
     /// The generations of a group, hosted or not. `None` if it does not exist; IDs have no gaps.
     fn lineage(&self, group: GroupId) -> Option<Lineage> {
         self.heads(None).ok()?.keys().any(|hosted| *hosted >= group).then(Lineage::default)
+    }
+
+    /// The run of the local network that this node belongs to.
+    fn incarnation(&self) -> Option<Incarnation> {
+        None
     }
 
     /// Whether the node is caught up with a quorum of the root group, and so knows every recovery.

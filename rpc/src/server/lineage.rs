@@ -3,7 +3,7 @@
 
 use super::Backend;
 use crate::error::{NotReady, RpcError};
-use crate::view::{Bookmark, Generation, Position};
+use crate::view::{Bookmark, Generation, Incarnation, Position};
 use std::collections::BTreeMap;
 use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{GroupId, Height};
@@ -49,13 +49,15 @@ pub(super) fn last_read(position: Position) -> Height {
 pub(super) struct Lineages {
     groups: BTreeMap<GroupId, Lineage>,
     is_current: bool,
+    pub(super) incarnation: Option<Incarnation>,
 }
 
 impl Lineages {
     pub(super) fn read(backend: &dyn Backend) -> Lineages {
         let is_current = backend.is_current();
         let ids = (0..).map(GroupId).take(MAX_GROUP_IDS);
-        Lineages { groups: ids.map_while(|id| Some((id, backend.lineage(id)?))).collect(), is_current }
+        let groups = ids.map_while(|id| Some((id, backend.lineage(id)?))).collect();
+        Lineages { groups, is_current, incarnation: backend.incarnation() }
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = GroupId> {
@@ -63,7 +65,9 @@ impl Lineages {
     }
 
     pub(super) fn at(&self, group: GroupId, height: Height) -> Option<Generation> {
-        self.groups.get(&group).map(|lineage| lineage.at(height))
+        self.groups
+            .get(&group)
+            .map(|lineage| Generation { incarnation: self.incarnation, ..lineage.at(height) })
     }
 
     pub(super) fn bookmark(&self, position: Position) -> Bookmark {
@@ -92,7 +96,12 @@ impl Lineages {
         height: Height,
         generation: Generation,
     ) -> Result<(), RpcError> {
-        if self.at(group, height) == Some(generation) {
+        // A node that joined a local network by hand has no incarnation, and neither have its positions.
+        if self.incarnation.zip(generation.incarnation).is_some_and(|(own, given)| own != given) {
+            return Err(RpcError::Abandoned { group });
+        }
+        let generation = generation.without_incarnation();
+        if self.groups.get(&group).is_some_and(|lineage| lineage.at(height) == generation) {
             Ok(())
         } else if self.is_lost(group, generation) {
             Err(RpcError::Abandoned { group })

@@ -1,12 +1,12 @@
 //! Keeps a paginated list from continuing on another chain than the one on which it began.
 //!
 //! A cursor ends with the generations of the blocks that it depends on. Those of genesis are omitted, so released nodes
-//! understand every cursor until there is a recovery.
+//! understand every cursor until there is a recovery. In a local network, its incarnation comes last.
 
 use super::lineage::Lineages;
 use super::{Backend, cursor};
 use crate::error::RpcError;
-use crate::view::{Bookmark, Generation, Position};
+use crate::view::{Bookmark, Generation, Incarnation, Position};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUP_IDS;
@@ -25,6 +25,7 @@ pub(super) struct Paging<'a> {
     backend: &'a dyn Backend,
     before: Lineages,
     suffix: Suffix,
+    incarnation: Option<Incarnation>,
     /// The request's cursor without its generations.
     pub(super) cursor: Option<&'a str>,
 }
@@ -32,11 +33,16 @@ pub(super) struct Paging<'a> {
 impl<'a> Paging<'a> {
     /// Call it before the page is read.
     pub(super) fn begin(backend: &'a dyn Backend, text: Option<&'a str>) -> Result<Paging<'a>, RpcError> {
+        let (text, incarnation) = match text.map(Incarnation::split) {
+            Some(Ok((text, incarnation))) => (Some(text), incarnation),
+            Some(Err(_)) => return Err(RpcError::CursorInvalid),
+            None => (None, None),
+        };
         let (cursor, suffix) = match text.and_then(|text| text.split_once(SEPARATOR)) {
             Some((plain, suffix)) => (Some(plain), cursor::read(suffix)?),
             None => (text, Suffix::default()),
         };
-        Ok(Paging { backend, before: Lineages::read(backend), suffix, cursor })
+        Ok(Paging { backend, before: Lineages::read(backend), suffix, incarnation, cursor })
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = GroupId> {
@@ -49,7 +55,8 @@ impl<'a> Paging<'a> {
         let lineages = Lineages::read(self.backend);
         for (group, height) in blocks {
             let given = self.suffix.0.iter().find(|(id, _)| *id == group).map(|(_, generation)| *generation);
-            match lineages.check(group, height, given.unwrap_or_default()) {
+            let generation = Generation { incarnation: self.incarnation, ..given.unwrap_or_default() };
+            match lineages.check(group, height, generation) {
                 // The read has a better error for an unknown group.
                 Err(error) if error.retryable() && given.is_none() => {}
                 checked => checked?,
@@ -70,9 +77,13 @@ impl<'a> Paging<'a> {
 
     /// Completes the next page's cursor.
     pub(super) fn next(&self, plain: String, blocks: Blocks) -> String {
-        let all =
-            blocks.into_iter().filter_map(|(group, height)| Some((group, self.before.at(group, height)?)));
+        let at = |(group, height): (GroupId, Height)| {
+            Some((group, self.before.at(group, height)?.without_incarnation()))
+        };
+        let all = blocks.into_iter().filter_map(at);
         let suffix = Suffix(all.filter(|(_, generation)| *generation != Generation::default()).collect());
-        if suffix.0.is_empty() { plain } else { format!("{plain}{SEPARATOR}{}", cursor::write(&suffix)) }
+        let text =
+            if suffix.0.is_empty() { plain } else { format!("{plain}{SEPARATOR}{}", cursor::write(&suffix)) };
+        text + &Incarnation::suffix(self.before.incarnation)
     }
 }

@@ -6,8 +6,40 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
 use std::fmt;
+use std::num::{NonZeroU64, ParseIntError};
 use std::str::FromStr;
 use witan_types::{GroupId, Height, Recovery, codec, sha256};
+
+/// Precedes an incarnation at the end of a generation or a cursor.
+const INCARNATION_SEPARATOR: char = '@';
+
+/// Identifies one run of a local network. A revert or a reset starts another, whose heights repeat the earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Incarnation(NonZeroU64);
+
+impl Incarnation {
+    /// Splits off the incarnation that `text` ends with, if any.
+    pub(crate) fn split(text: &str) -> Result<(&str, Option<Incarnation>), ParseIntError> {
+        match text.split_once(INCARNATION_SEPARATOR) {
+            Some((rest, incarnation)) => Ok((rest, Some(incarnation.parse()?))),
+            None => Ok((text, None)),
+        }
+    }
+
+    /// The text that [`Incarnation::split`] removes.
+    pub(crate) fn suffix(incarnation: Option<Incarnation>) -> String {
+        incarnation.map_or_else(String::new, |it| format!("{INCARNATION_SEPARATOR}{:016x}", it.0))
+    }
+}
+
+impl FromStr for Incarnation {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Incarnation, ParseIntError> {
+        // `NonZeroU64` parses only decimal digits, and has the error for zero.
+        u64::from_str_radix(text, 16)?.to_string().parse().map(Incarnation)
+    }
+}
 
 /// Identifies the blocks of a group between two recoveries. The default is the generation of genesis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, borsh::BorshSerialize, borsh::BorshDeserialize)]
@@ -16,31 +48,43 @@ pub struct Generation {
     pub(crate) number: u32,
     /// Distinguishes recoveries without a number, whose log IDs differ even if they start from one snapshot.
     pub(crate) digest: u64,
+    /// Set only by the nodes of a local network. A cursor has one for all its generations.
+    #[borsh(skip)]
+    pub(crate) incarnation: Option<Incarnation>,
 }
 
 impl Generation {
     /// The generation that a recovery starts. `number` is 0 before protocol version 6.
     pub fn of(recovery: &Recovery, number: u32) -> Generation {
         let hash = sha256(&[&codec::encode(recovery)]);
-        Generation { number, digest: hash.0.first_chunk().copied().map_or(0, u64::from_be_bytes) }
+        let digest = hash.0.first_chunk().copied().map_or(0, u64::from_be_bytes);
+        Generation { number, digest, incarnation: None }
+    }
+
+    /// The same generation in any incarnation, for records that a revert restores along with the ledgers.
+    #[must_use]
+    pub fn without_incarnation(self) -> Generation {
+        Generation { incarnation: None, ..self }
     }
 }
 
 impl fmt::Display for Generation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let suffix = Incarnation::suffix(self.incarnation);
         match self.digest {
-            0 => write!(f, "{}", self.number),
-            digest => write!(f, "{}-{digest:016x}", self.number),
+            0 => write!(f, "{}{suffix}", self.number),
+            digest => write!(f, "{}-{digest:016x}{suffix}", self.number),
         }
     }
 }
 
 impl FromStr for Generation {
-    type Err = std::num::ParseIntError;
+    type Err = ParseIntError;
 
     fn from_str(text: &str) -> Result<Generation, Self::Err> {
+        let (text, incarnation) = Incarnation::split(text)?;
         let (number, digest) = text.split_once('-').unwrap_or((text, "0"));
-        Ok(Generation { number: number.parse()?, digest: u64::from_str_radix(digest, 16)? })
+        Ok(Generation { number: number.parse()?, digest: u64::from_str_radix(digest, 16)?, incarnation })
     }
 }
 

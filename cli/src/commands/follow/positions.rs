@@ -19,9 +19,6 @@ const MAX_FILE_BYTES: u64 = 1024 * 1024;
 pub(super) struct Watch {
     /// The ID of the root group's first block, which differs even between networks with one genesis.
     pub(super) first_block: String,
-    /// The number of reverts, if this is known to be a local network.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) reverts: Option<u32>,
     /// As `0x` hex.
     pub(super) prefix: String,
 }
@@ -31,8 +28,6 @@ impl Watch {
     fn mismatch(&self, earlier: &Watch) -> Option<&'static str> {
         if self.first_block != earlier.first_block {
             Some("the positions are those of another network")
-        } else if self.reverts.is_some_and(|now| now != earlier.reverts.unwrap_or(0)) {
-            Some("the network was reverted, and the positions may be from before")
         } else {
             (self.prefix != earlier.prefix).then_some("the positions are those of another prefix")
         }
@@ -61,7 +56,7 @@ impl Positions {
     ///
     /// # Errors
     /// If it is invalid, or belongs to another chain or prefix.
-    pub(super) fn open(path: &Path, mut watch: Watch) -> Result<Positions, CliError> {
+    pub(super) fn open(path: &Path, watch: Watch) -> Result<Positions, CliError> {
         let invalid =
             |why: &str| CliError::failed(format!("{} is no file of positions: {why}", path.display()));
         let mut saved = Vec::new();
@@ -76,7 +71,6 @@ impl Positions {
             } else if contents.positions.is_empty() {
                 return Err(invalid("it lists none"));
             }
-            watch.reverts = watch.reverts.or(contents.watch.reverts);
             saved = contents.positions;
         }
         files::require_replaceable(path)?;
@@ -135,10 +129,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("positions.json");
         let open = |first_block: &str, prefix: &str| {
-            Positions::open(
-                &path,
-                Watch { first_block: first_block.into(), reverts: Some(0), prefix: prefix.into() },
-            )
+            Positions::open(&path, Watch { first_block: first_block.into(), prefix: prefix.into() })
         };
         let [one, two] =
             [1, 2].map(|id| Bookmark { group: GroupId(id), height: 7, index: id, generation: None });
@@ -151,14 +142,7 @@ mod tests {
         assert_eq!(open("c", "0x61").unwrap().saved(), Some(vec![one, two]));
         assert!(open("d", "0x61").err().unwrap().to_string().contains("another network"));
         assert!(open("c", "0x62").err().unwrap().to_string().contains("another prefix"));
-        let after = |reverts| Positions::open(&path, Watch { reverts, ..positions.watch.clone() }).is_ok();
-        assert!(after(None) && !after(Some(1)));
-        let elsewhere = Positions::open(&path, Watch { reverts: None, ..positions.watch.clone() }).unwrap();
-        assert_eq!(elsewhere.watch.reverts, Some(0), "a run without the network's directory keeps the count");
-        assert!(positions.watch.mismatch(&Watch { reverts: None, ..positions.watch.clone() }).is_none());
-        let reverted = Watch { reverts: Some(1), ..positions.watch.clone() };
-        assert!(reverted.mismatch(&Watch { reverts: None, ..reverted.clone() }).is_some());
-        assert!(Positions::open(&folder.path().join("missing/file"), reverted).is_err());
+        assert!(Positions::open(&folder.path().join("missing/file"), positions.watch.clone()).is_err());
         std::fs::write(&path, "{").unwrap();
         assert!(open("c", "0x61").err().unwrap().to_string().contains("no file of positions"));
     }

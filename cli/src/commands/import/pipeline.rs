@@ -31,7 +31,7 @@ const PATIENCE_MS: u64 = 180_000;
 /// How long to wait where the network asked for no particular time.
 const RETRY_MS: u64 = 500;
 
-const ABANDONED: &str = "a recovery abandoned blocks with records of this import: run the same command with --again to load them all";
+const ABANDONED: &str = "a recovery or revert abandoned blocks with records of this import: run the same command with --again to load them all";
 
 /// What a node said to a submitted transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,6 +10,7 @@ use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
 use witan_ledger::{Directory, Store as _};
 use witan_rpc::parameter::At;
 use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, Lineage, NewsSlice, ShardHistory};
+use witan_rpc::view::Incarnation;
 use witan_rpc::view::{AccountTransaction, ContractEvent, HandoffView, Position, ScanItem, TxStatusView};
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
@@ -197,6 +198,10 @@ impl Followed for NodeBackend {
 
     fn lineage(&self, group: GroupId) -> Option<Lineage> {
         lineage(&self.ledgers.directory(), group)
+    }
+
+    fn incarnation(&self) -> Option<Incarnation> {
+        self.ledgers.incarnation
     }
 
     fn is_current(&self) -> bool {

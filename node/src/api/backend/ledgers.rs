@@ -18,7 +18,7 @@ use witan_ledger::directory::Validator;
 use witan_ledger::execute::groups_of;
 use witan_ledger::{Directory, Store as _};
 use witan_rpc::parameter::At;
-use witan_rpc::view::ReadPoint;
+use witan_rpc::view::{Incarnation, ReadPoint};
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
 use witan_types::{
@@ -33,6 +33,7 @@ pub(crate) struct Ledgers {
     pub(crate) keys: Vec<PublicKey>,
     pub(crate) genesis: Genesis,
     pub(crate) chain: ChainId,
+    pub(crate) incarnation: Option<Incarnation>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) stores: Stores,
     /// The groups that this node does not host.

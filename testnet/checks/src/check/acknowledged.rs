@@ -51,7 +51,7 @@ pub async fn current_generations<S: Source>(nodes: &[S]) -> Generations {
     let mut tips: Vec<Bookmark> =
         join_all(nodes.iter().map(tips_of)).await.into_iter().flatten().flatten().collect();
     tips.sort_by_key(|tip| tip.height);
-    tips.into_iter().filter_map(|tip| Some((tip.group, tip.generation?))).collect()
+    tips.into_iter().filter_map(|tip| Some((tip.group, tip.generation?.without_incarnation()))).collect()
 }
 
 async fn tips_of<S: Source>(node: &S) -> Option<Vec<Bookmark>> {

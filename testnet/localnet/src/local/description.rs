@@ -37,13 +37,6 @@ pub struct Description {
     /// The latest layouts that changes have replaced, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_layouts: Vec<Layout>,
-    /// How often it has returned to a saved state. Positions and journals from before a revert are void.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub reverts: u32,
-}
-
-fn is_zero(count: &u32) -> bool {
-    *count == 0
 }
 
 /// The part of a description that governance changes, and with which `testnet up` compares its options.

@@ -6,6 +6,7 @@ use super::description::{
 };
 use super::error::LocalError;
 use super::folder::{MAX_NAME, is_plain_name, require_inside};
+use super::incarnation;
 use super::ports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::DirBuilder;
@@ -197,6 +198,7 @@ pub(super) fn write(spec: &Spec, plan: &Plan, folder: &Path) -> Result<Descripti
     for (node, keys) in description.nodes.iter().zip(nodes) {
         write_home(&root, node, keys, &description.nodes, &genesis_text)?;
     }
+    incarnation::renew(folder, &description)?;
     if !spares.is_empty() {
         require_inside(folder, &spare_folder(folder))?;
         make_folder(&spare_folder(folder))?;
@@ -241,6 +243,7 @@ pub(super) fn add_node(
     let keys = NodeKeys { node, validator: is_candidate.then(random) };
     let node = NodeEntry { validator: false, ..entry(folder, index, &keys, ports) };
     write_home(folder, &node, &keys, &description.nodes, genesis.text())?;
+    incarnation::inherit(folder, &node.home)?;
     description.nodes.push(node.clone());
     description.write(folder)?;
     Ok(node)
@@ -398,7 +401,6 @@ fn describe(spec: &Spec, genesis: &Genesis, accounts: &[SecretKey]) -> Descripti
         groups: genesis.groups.iter().map(group).collect(),
         twins: Vec::new(),
         earlier_layouts: Vec::new(),
-        reverts: 0,
     }
 }
 
@@ -439,6 +441,7 @@ pub(super) fn write_twin(
         let (from, to) = (first.home.join(file), twin.home.join(file));
         std::fs::copy(&from, &to).map_err(LocalError::file("copy", &from))?;
     }
+    incarnation::inherit(&first.home, &twin.home)?;
     let is_newcomer = read_document(&first.home.join("config.toml"))?.text().contains(NEWCOMER);
     write_private(&twin.home.join("config.toml"), &config(twin, audience, is_newcomer))
 }

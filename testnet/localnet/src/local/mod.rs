@@ -4,7 +4,7 @@
 //! one. A network is a folder `<dir>/<name>` that contains:
 //!
 //! - `testnet.json`, the [`Description`] of nodes, addresses, accounts and groups;
-//! - `genesis.json`;
+//! - `genesis.json` and `incarnation`, of which each home has a copy;
 //! - one home directory per node, with its configuration, keys, data and log;
 //! - `.saved`, the states that [`Network::revert`] returns to.
 //!
@@ -20,6 +20,7 @@ mod description;
 mod error;
 mod folder;
 mod generate;
+mod incarnation;
 mod lifecycle;
 mod members;
 mod ports;

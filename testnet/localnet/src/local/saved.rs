@@ -4,7 +4,7 @@ use super::description::{self, Description, NodeEntry, explorer, read_document, 
 use super::error::LocalError;
 use super::folder::{COPY_MARKER, MAX_NAME, is_plain_name, require_inside};
 use super::process::Process;
-use super::{Network, command, conflicts, generate};
+use super::{Network, command, conflicts, generate, incarnation};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -85,6 +85,7 @@ impl Network {
         let target = self.saved_path(label)?;
         self.change(|folder, description| {
             require_stopped(folder, description)?;
+            incarnation::ensure(folder, description)?;
             with_copy(folder, folder, description, |staging| {
                 description.write(staging)?;
                 generate::make_folder(&folder.join(SAVED))?;
@@ -94,7 +95,7 @@ impl Network {
     }
 
     /// Returns all nodes to a saved state, which remains saved. Nodes that were added since are deleted. The others keep
-    /// their ports and logs.
+    /// their ports and logs. Earlier positions and cursors then fail as abandoned.
     ///
     /// # Errors
     /// Fails if a node is running, no state has the label, or a file cannot be copied. If that leaves the homes mixed,
@@ -118,9 +119,8 @@ impl Network {
                         .try_for_each(|home| generate::make_folder(&folder.join(home)))?;
                     replace(&folder.join(&path), &staging.join(&path))?;
                 }
-                Ok(())
+                incarnation::renew(folder, &saved)
             })?;
-            saved.reverts = current.reverts.saturating_add(1);
             *current = super::folder::localize(saved, folder);
             Ok(())
         })?;

@@ -18,7 +18,7 @@ pub(super) fn cases(_: &World) -> Vec<Case> {
         case(
             "chain_checkPositions",
             json!({"positions": [{"group": 2, "height": 1}]}),
-            json!({"positions": [{"group": 2, "height": 1, "generation": "0"}]}),
+            json!({"positions": [{"group": 2, "height": 1, "generation": "<text>"}]}),
         ),
         case("shard_getLoad", json!({"group": 1}), json!({"windowMs": 30_000})),
     ]

@@ -25,7 +25,7 @@ fn a_revert_restores_the_state_and_keeps_logs_and_the_users_files() {
     network.save("before").unwrap();
     assert!(read(&network, "n0/data/consensus/ORIGINAL").is_some());
     let before = network.description().clone();
-    for round in 1..=2 {
+    for _ in 0..2 {
         let later = [
             "n0/data/ledger/a",
             "n0/data/ledger/b",
@@ -42,8 +42,37 @@ fn a_revert_restores_the_state_and_keeps_logs_and_the_users_files() {
         assert!(
             read(&network, "n0/data/consensus/ORIGINAL").is_none() && !network.folder().join("n2").exists()
         );
-        assert_eq!(network.description(), &Description { reverts: round, ..before.clone() });
+        assert_eq!(network.description(), &before);
     }
+}
+
+#[test]
+fn all_nodes_share_an_incarnation_that_only_a_revert_changes() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut network = network(dir.path());
+    let shared = |network: &Network| {
+        let own = read(network, "incarnation").unwrap();
+        for name in network.node_names() {
+            assert_eq!(read(network, &format!("{name}/incarnation")).as_ref(), Some(&own), "{name}");
+        }
+        own
+    };
+    let created = shared(&network);
+    network.add_follower().unwrap();
+    network.save("a").unwrap();
+    assert_eq!(shared(&network), created);
+    network.revert("a").unwrap();
+    let reverted = shared(&network);
+    network.revert("a").unwrap();
+    assert!(reverted != created && ![created, reverted].contains(&shared(&network)));
+
+    // An earlier release wrote none.
+    for home in ["", "n0", "n1", "n2"] {
+        fs::remove_file(network.folder().join(home).join("incarnation")).unwrap();
+    }
+    network.add_follower().unwrap();
+    network.save("b").unwrap();
+    shared(&network);
 }
 
 #[test]
