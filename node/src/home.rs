@@ -213,7 +213,8 @@ impl Home {
             return Ok(None);
         }
         let mut text = String::new();
-        let invalid = |_| std::io::Error::other("expected the 16 hex digits that `witan testnet` writes");
+        let invalid =
+            |why| std::io::Error::other(format!("{why}: copy the file from the local network's directory"));
         File::open(&path)
             .and_then(|file| file.take(MAX_INCARNATION_BYTES).read_to_string(&mut text))
             .and_then(|_| text.trim().parse().map(Some).map_err(invalid))

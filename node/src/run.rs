@@ -58,6 +58,7 @@ use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::SharedSignatures;
 use witan_replica::host::Host;
 use witan_rpc::server::{TlsIdentity, start_with_tokens};
+use witan_rpc::view::Incarnation;
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
 use witan_types::{Genesis, GroupId, SecretKey};
@@ -105,7 +106,7 @@ fn start_and_serve(
     let config = home.config(overrides)?;
     let home = &home.with_access(Access::of(&config));
     logging::start(&config).map_err(NodeError::Thread)?;
-    let genesis = home.genesis()?;
+    let (genesis, incarnation) = (home.genesis()?, home.incarnation()?);
     let load = || Ok::<_, NodeError>((home.keys(password)?, home.next_validator_key(password)?));
     let (keys, next_key) = signals.while_prompting(load)?;
     let validator_keys: Vec<SecretKey> = keys.validator.iter().cloned().chain(next_key).collect();
@@ -129,8 +130,9 @@ fn start_and_serve(
         mark_unhosted(storage.ledger_db().dir(), group, !hosted.contains(&group));
     }
     let (config, genesis, topology) = (&config, &genesis, Topology::new(directory, hosted));
-    let node = Starting { home, config, genesis, topology, keys: &keys, validator_keys, signals }
-        .start(lock, storage)?;
+    let node =
+        Starting { home, config, genesis, incarnation, topology, keys: &keys, validator_keys, signals }
+            .start(lock, storage)?;
     node.serve(signals)
 }
 
@@ -167,6 +169,7 @@ struct Starting<'a> {
     home: &'a Home,
     config: &'a Config,
     genesis: &'a Genesis,
+    incarnation: Option<Incarnation>,
     topology: Topology,
     keys: &'a Keys,
     /// The validator key and, during a rotation, the next one.
@@ -457,7 +460,7 @@ impl Starting<'_> {
             keys: self.validator_keys.iter().map(SecretKey::public).collect(),
             genesis: self.genesis.clone(),
             chain: self.genesis.chain(),
-            incarnation: self.home.incarnation()?,
+            incarnation: self.incarnation,
             shared: Arc::clone(shared),
             stores: Stores {
                 all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),

@@ -10,6 +10,7 @@ mod configuration;
 mod contract;
 mod explain;
 mod fault;
+mod incarnation;
 mod listing;
 mod membership;
 mod moves;
@@ -23,7 +24,7 @@ mod transaction;
 mod write_rules;
 
 pub use admin::{LogFilter, PeerChange, Stopping, Voting};
-pub use bookmark::{Bookmark, CheckedPositions, Generation, Incarnation};
+pub use bookmark::{Bookmark, CheckedPositions, Generation};
 pub use chain::{
     BlockPage, BlockTransactions, BlockView, FullTransaction, GenesisView, GroupEngine, SealView, TextId,
 };
@@ -35,6 +36,7 @@ pub use explain::{ExplainedGroup, Explanation, Finding};
 pub use fault::{
     BadLine, CutDirection, FaultEffect, FaultKind, FaultList, FaultStaged, FaultView, FaultsCleared, Lie,
 };
+pub use incarnation::Incarnation;
 pub use listing::{
     AccountRole, EvidencePage, EvidenceView, HistoryItem, HistoryPage, ListedTransaction, LockedKeyView,
     SignedMessageView, SimulatedState, SimulationView, TransactionPage, WriteView,

@@ -69,6 +69,7 @@ pub fn check(home: &Home, config: &Config, password: &PasswordSource) -> Vec<Fin
     } else if let Some(file) = run.require(Topic::Genesis, GenesisFile::read(&home.genesis_path())) {
         run.chain(&file.genesis, keys.as_ref());
     }
+    run.require(Topic::Genesis, home.incarnation());
     run.node_ids("p2p.peers", config.p2p.peers.iter().map(|peer| peer.node));
     run.rpc();
     run.findings

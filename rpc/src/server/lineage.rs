@@ -96,8 +96,7 @@ impl Lineages {
         height: Height,
         generation: Generation,
     ) -> Result<(), RpcError> {
-        // A node that joined a local network by hand has no incarnation, and neither have its positions.
-        if self.incarnation.zip(generation.incarnation).is_some_and(|(own, given)| own != given) {
+        if Incarnation::differ(self.incarnation, generation.incarnation) {
             return Err(RpcError::Abandoned { group });
         }
         let generation = generation.without_incarnation();

@@ -25,7 +25,6 @@ pub(super) struct Paging<'a> {
     backend: &'a dyn Backend,
     before: Lineages,
     suffix: Suffix,
-    incarnation: Option<Incarnation>,
     /// The request's cursor without its generations.
     pub(super) cursor: Option<&'a str>,
 }
@@ -33,16 +32,15 @@ pub(super) struct Paging<'a> {
 impl<'a> Paging<'a> {
     /// Call it before the page is read.
     pub(super) fn begin(backend: &'a dyn Backend, text: Option<&'a str>) -> Result<Paging<'a>, RpcError> {
-        let (text, incarnation) = match text.map(Incarnation::split) {
-            Some(Ok((text, incarnation))) => (Some(text), incarnation),
-            Some(Err(_)) => return Err(RpcError::CursorInvalid),
-            None => (None, None),
-        };
+        let (text, incarnation) = text.map(Incarnation::split).unzip();
+        if Incarnation::differ(backend.incarnation(), incarnation.flatten()) {
+            return Err(RpcError::Abandoned { group: GroupId::ROOT });
+        }
         let (cursor, suffix) = match text.and_then(|text| text.split_once(SEPARATOR)) {
             Some((plain, suffix)) => (Some(plain), cursor::read(suffix)?),
             None => (text, Suffix::default()),
         };
-        Ok(Paging { backend, before: Lineages::read(backend), suffix, incarnation, cursor })
+        Ok(Paging { backend, before: Lineages::read(backend), suffix, cursor })
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = GroupId> {
@@ -55,8 +53,7 @@ impl<'a> Paging<'a> {
         let lineages = Lineages::read(self.backend);
         for (group, height) in blocks {
             let given = self.suffix.0.iter().find(|(id, _)| *id == group).map(|(_, generation)| *generation);
-            let generation = Generation { incarnation: self.incarnation, ..given.unwrap_or_default() };
-            match lineages.check(group, height, generation) {
+            match lineages.check(group, height, given.unwrap_or_default()) {
                 // The read has a better error for an unknown group.
                 Err(error) if error.retryable() && given.is_none() => {}
                 checked => checked?,

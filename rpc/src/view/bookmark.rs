@@ -1,45 +1,13 @@
 //! Positions that stay unambiguous when a recovery reuses heights.
 
-use super::Position;
+use super::{Incarnation, Position};
 use crate::text;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
 use std::fmt;
-use std::num::{NonZeroU64, ParseIntError};
 use std::str::FromStr;
 use witan_types::{GroupId, Height, Recovery, codec, sha256};
-
-/// Precedes an incarnation at the end of a generation or a cursor.
-const INCARNATION_SEPARATOR: char = '@';
-
-/// Identifies one run of a local network. A revert or a reset starts another, whose heights repeat the earlier ones.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Incarnation(NonZeroU64);
-
-impl Incarnation {
-    /// Splits off the incarnation that `text` ends with, if any.
-    pub(crate) fn split(text: &str) -> Result<(&str, Option<Incarnation>), ParseIntError> {
-        match text.split_once(INCARNATION_SEPARATOR) {
-            Some((rest, incarnation)) => Ok((rest, Some(incarnation.parse()?))),
-            None => Ok((text, None)),
-        }
-    }
-
-    /// The text that [`Incarnation::split`] removes.
-    pub(crate) fn suffix(incarnation: Option<Incarnation>) -> String {
-        incarnation.map_or_else(String::new, |it| format!("{INCARNATION_SEPARATOR}{:016x}", it.0))
-    }
-}
-
-impl FromStr for Incarnation {
-    type Err = ParseIntError;
-
-    fn from_str(text: &str) -> Result<Incarnation, ParseIntError> {
-        // `NonZeroU64` parses only decimal digits, and has the error for zero.
-        u64::from_str_radix(text, 16)?.to_string().parse().map(Incarnation)
-    }
-}
 
 /// Identifies the blocks of a group between two recoveries. The default is the generation of genesis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, borsh::BorshSerialize, borsh::BorshDeserialize)]
@@ -79,10 +47,10 @@ impl fmt::Display for Generation {
 }
 
 impl FromStr for Generation {
-    type Err = ParseIntError;
+    type Err = std::num::ParseIntError;
 
     fn from_str(text: &str) -> Result<Generation, Self::Err> {
-        let (text, incarnation) = Incarnation::split(text)?;
+        let (text, incarnation) = Incarnation::split(text);
         let (number, digest) = text.split_once('-').unwrap_or((text, "0"));
         Ok(Generation { number: number.parse()?, digest: u64::from_str_radix(digest, 16)?, incarnation })
     }

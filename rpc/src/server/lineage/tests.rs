@@ -69,22 +69,24 @@ fn a_shard_of_the_lost_part_is_abandoned_even_if_its_id_is_reused() {
 #[test]
 fn a_position_of_another_incarnation_is_abandoned_at_any_height_and_in_any_group() {
     let by_hand = network([lineage("0", &[(9, "5-a")])]);
-    let local = Lineages { incarnation: "1f".parse().ok(), ..by_hand.clone() };
+    let local = Lineages { incarnation: "000000000000001f".parse().ok(), ..by_hand.clone() };
     let own = local.bookmark(bookmark(0, 20, 0, "").position());
     assert_eq!(own.generation.unwrap().to_string(), "5-000000000000000a@000000000000001f");
     for (group, height, generation, expected) in [
-        (0, 20, "5-a@1f", Ok(())),
+        (0, 20, "5-a@000000000000001f", Ok(())),
         (0, 20, "5-a", Ok(())),
-        (0, 20, "0@1f", ABANDONED),
-        (0, 20, "6-b@1f", SYNCING),
-        (0, 1, "0@2e", ABANDONED),
-        (0, 20, "6-b@2e", ABANDONED),
-        (7, 20, "5-a@2e", ABANDONED),
+        (0, 20, "0@000000000000001f", ABANDONED),
+        (0, 20, "6-b@000000000000001f", SYNCING),
+        (0, 1, "0@000000000000002e", ABANDONED),
+        (0, 20, "6-b@000000000000002e", ABANDONED),
+        (7, 20, "5-a@000000000000002e", ABANDONED),
     ] {
         assert_eq!(check(&local, bookmark(group, height, 0, generation)), expected, "{generation}");
     }
     assert_eq!(check(&by_hand, own), Ok(()));
-    assert!(["0@", "0@0", "0@x", "0@1@2"].iter().all(|text| text.parse::<Generation>().is_err()));
+    assert!(
+        ["0@", "0@1f", "0@0000000000000000", "0@x"].iter().all(|text| text.parse::<Generation>().is_err())
+    );
 }
 
 #[test]

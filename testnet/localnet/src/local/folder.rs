@@ -57,7 +57,7 @@ pub(super) fn localize(mut description: Description, folder: &Path) -> Descripti
 
 /// Removes the copy markers so that the validators of a copied network can start. A marker prevents
 /// one validator from rejoining its peers with stale safety state, whereas a copy of all validators
-/// is a separate network.
+/// is a separate network, with its own incarnation.
 pub(super) fn adopt_copied_homes(stored: &Description, folder: &Path) -> Result<(), LocalError> {
     for node in &stored.nodes {
         let home = folder.join(&node.name);
@@ -65,6 +65,13 @@ pub(super) fn adopt_copied_homes(stored: &Description, folder: &Path) -> Result<
         if !is_same_file(&node.home, &home) && marker.exists() && require_inside(folder, &marker).is_ok() {
             std::fs::remove_file(&marker).map_err(LocalError::file("remove", &marker))?;
         }
+    }
+    if stored
+        .nodes
+        .iter()
+        .all(|node| !is_same_file(&node.home, &folder.join(&node.name)) && !node.home.starts_with(folder))
+    {
+        super::incarnation::renew(folder, stored)?;
     }
     Ok(())
 }

@@ -243,7 +243,7 @@ pub(super) fn add_node(
     let keys = NodeKeys { node, validator: is_candidate.then(random) };
     let node = NodeEntry { validator: false, ..entry(folder, index, &keys, ports) };
     write_home(folder, &node, &keys, &description.nodes, genesis.text())?;
-    incarnation::inherit(folder, &node.home)?;
+    incarnation::install(folder, &node.home)?;
     description.nodes.push(node.clone());
     description.write(folder)?;
     Ok(node)
@@ -441,7 +441,6 @@ pub(super) fn write_twin(
         let (from, to) = (first.home.join(file), twin.home.join(file));
         std::fs::copy(&from, &to).map_err(LocalError::file("copy", &from))?;
     }
-    incarnation::inherit(&first.home, &twin.home)?;
     let is_newcomer = read_document(&first.home.join("config.toml"))?.text().contains(NEWCOMER);
     write_private(&twin.home.join("config.toml"), &config(twin, audience, is_newcomer))
 }

@@ -48,6 +48,9 @@ impl Network {
             own_peers?;
             conflicts::require_own_rpc(node)?;
             folder::require_home_inside(root, node)?;
+            if node.home.is_dir() {
+                super::incarnation::install(root, &node.home)?;
+            }
             let process = process::spawn(&binary, &environment, node)?;
             record(node, Some(process));
             Ok(())

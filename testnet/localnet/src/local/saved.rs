@@ -85,7 +85,6 @@ impl Network {
         let target = self.saved_path(label)?;
         self.change(|folder, description| {
             require_stopped(folder, description)?;
-            incarnation::ensure(folder, description)?;
             with_copy(folder, folder, description, |staging| {
                 description.write(staging)?;
                 generate::make_folder(&folder.join(SAVED))?;

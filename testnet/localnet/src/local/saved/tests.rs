@@ -47,7 +47,7 @@ fn a_revert_restores_the_state_and_keeps_logs_and_the_users_files() {
 }
 
 #[test]
-fn all_nodes_share_an_incarnation_that_only_a_revert_changes() {
+fn all_nodes_share_an_incarnation_that_a_revert_or_a_copy_changes() {
     let dir = tempfile::tempdir().unwrap();
     let mut network = network(dir.path());
     let shared = |network: &Network| {
@@ -66,13 +66,25 @@ fn all_nodes_share_an_incarnation_that_only_a_revert_changes() {
     network.revert("a").unwrap();
     assert!(reverted != created && ![created, reverted].contains(&shared(&network)));
 
-    // An earlier release wrote none.
-    for home in ["", "n0", "n1", "n2"] {
-        fs::remove_file(network.folder().join(home).join("incarnation")).unwrap();
+    // An earlier release wrote none, and a home that was rebuilt for a restore has lost it.
+    let mut network = network.with_binary("true");
+    for homes in [&["", "n0", "n1", "n2"][..], &["n1"]] {
+        homes
+            .iter()
+            .for_each(|home| fs::remove_file(network.folder().join(home).join("incarnation")).unwrap());
+        network.start_all().unwrap();
+        shared(&network);
     }
-    network.add_follower().unwrap();
-    network.save("b").unwrap();
-    shared(&network);
+
+    let copy = std::process::Command::new("cp")
+        .arg("-a")
+        .arg(network.folder())
+        .arg(dir.path().join("copy"))
+        .status();
+    assert!(copy.unwrap().success());
+    let mut copy = Network::open(dir.path(), "copy").unwrap();
+    copy.add_follower().unwrap();
+    assert_ne!(shared(&copy), shared(&network));
 }
 
 #[test]
