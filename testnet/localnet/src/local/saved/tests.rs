@@ -72,7 +72,8 @@ fn all_nodes_share_an_incarnation_that_a_revert_or_a_copy_changes() {
         homes
             .iter()
             .for_each(|home| fs::remove_file(network.folder().join(home).join("incarnation")).unwrap());
-        network.start_all().unwrap();
+        // Whether a start notices that `true` has exited is a matter of timing.
+        network.node_names().iter().for_each(|name| drop(network.start(name)));
         shared(&network);
     }
 
