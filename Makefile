@@ -15,7 +15,7 @@ FROM ?= 0.1.1
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout bench-scale test-metering bench-contracts
+.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts
 
 ## Builds target/release/witan.
 build: install
@@ -193,6 +193,14 @@ bench: bench-etcd
 	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1 --reads
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
 		python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
+
+## Instructions, allocations and ledger bytes per transaction against release FROM, and messages per put. It needs valgrind.
+bench-count: build
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
+		venv=$$(sh bench/install.sh) && for workload in default new-signers; do \
+		"$$venv/bin/python" -B bench/count.py --workload $$workload "$$old" "$(WITAN)" || exit 1; done
+	$(CARGO) build --locked --workspace --example put_cost
+	"$(CARGO_TARGET_DIR)/debug/examples/put_cost"
 
 ## Restart, snapshot and state sync times with peak memory, for each number of KEYS. Ten million keys need about 15 GB of disk.
 KEYS ?= 1000000 10000000

@@ -17,8 +17,8 @@ READS = ["read_p50_ms", "blocks", "fallbacks"]
 CONTENDED = ["ops_per_s", "blocks_per_op", "fallbacks"]
 # For each row, its flags and the fields of the report that it compares.
 ROWS: dict[str, tuple[str, list[str]]] = {
-    "default": ("", ["tx_per_s", "share_of_limit"]),
-    "new-signers": ("--workload new-signers", ["tx_per_s"]),
+    "default": ("", ["tx_per_s", "cpu_us_per_tx", "share_of_limit"]),
+    "new-signers": ("--workload new-signers", ["tx_per_s", "cpu_us_per_tx"]),
     "large-values": ("--workload large-values", ["tx_per_s"]),
     "hot-keys-1": ("--workload hot-keys --shards 1", CONTENDED),
     "hot-keys-3": ("--workload hot-keys --shards 3", CONTENDED),
@@ -40,13 +40,14 @@ ROWS: dict[str, tuple[str, list[str]]] = {
     "wan-hot-keys": ("--link delay=50ms --workload hot-keys --shards 3", CONTENDED),
     "wan-across": ("--link delay=50ms --shards 2 --across 100 --samples 0", ["tx_per_s"]),
     "disk": ("--workload large-values --clients 16 --batch 1 --keep", ["ledger_per_byte"]),
+    "disk-signers": ("--workload new-signers --keep", ["ledger_per_byte"]),
 }
 
 
 def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
     flags, fields = ROWS[row]
     # The report does not count the transactions of a warm-up, but the ledger holds them.
-    warm_up = "0s" if row == "disk" else "3s"
+    warm_up = "0s" if "ledger_per_byte" in fields else "3s"
     with tempfile.TemporaryDirectory(prefix=".witan-bench-", dir=".") as folder:
         command = [witan, "bench", "--json", "--dir", folder, "--node-binary", node, *flags.split()]
         command += ["--warm-up", warm_up, "--for", f"{seconds}s"]
@@ -55,7 +56,7 @@ def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
             sys.exit(f"{row} on {node}: {ran.stderr}")
         document = json.loads(ran.stdout)
         report = document[0] if isinstance(document, list) else document
-        if row == "disk":
+        if "ledger_per_byte" in fields:
             stored = sum(file.stat().st_size for file in Path(folder).glob("*/n0/data/ledger/**/*"))
             report["ledger_per_byte"] = stored / (report["transactions"] * report["tx_bytes"])
     if report.get("ops_per_s") == 0:

@@ -308,6 +308,18 @@ pub struct EngineStatus {
     pub timer_running: bool,
 }
 
+/// What a leader's message says of its commit height. A host may delay a notice briefly, and drop it if a later message
+/// to the same member says as much.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CommitNews {
+    /// Nothing.
+    Absent,
+    /// It carries the height, and nothing else that its recipient needs soon.
+    Notice,
+    /// It carries the height beside blocks.
+    Included,
+}
+
 /// A consensus engine.
 pub trait Engine: Sized + Debug {
     /// What members tell each other; opaque to the host.
@@ -348,6 +360,11 @@ pub trait Engine: Sized + Debug {
     /// The claim of an encoded vote, timeout or view change. A message without one is always verified.
     fn statement(_bytes: &[u8]) -> Option<Statement> {
         None
+    }
+
+    /// Whether a message carries the commit height.
+    fn commit_news(_message: &Self::Message) -> CommitNews {
+        CommitNews::Absent
     }
 
     /// The progress by which a host tells which statements are no longer needed.

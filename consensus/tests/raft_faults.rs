@@ -106,6 +106,23 @@ fn an_entry_forgotten_in_a_crash_forks() {
 }
 
 #[test]
+fn a_follower_that_commits_what_it_appends_forks() {
+    forks_only_under(PlantedFault::CommitOnAppend, 3, |stage: &mut Stage| {
+        // The leader sends a block ahead of its own fsync, and loses it in a crash. Only 1 has it.
+        assert!(stage.elect(0, &[1, 2]));
+        stage.replicate(&[0, 1, 2]);
+        let durable = stage.disk(0).len();
+        stage.draft(0);
+        stage.deliver(|letter| letter.has_entries() && letter.to == 1);
+        stage.restart_with(0, durable);
+        assert_eq!((stage.end(0), stage.end(1)), (100, 101));
+        assert!(stage.elect(2, &[0]));
+        stage.append(2, &[0, 2]);
+        assert_eq!(stage.decided(2).len(), 1);
+    });
+}
+
+#[test]
 fn a_leader_that_lacks_what_was_committed_forks() {
     forks_only_under(PlantedFault::OutdatedCandidate, 3, |stage: &mut Stage| {
         zero_decides(stage);

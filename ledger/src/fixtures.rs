@@ -6,7 +6,6 @@ use crate::memory_store::MemoryStore;
 use crate::slots::SlotSet;
 use crate::value::{Entry, Value};
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
     Account, Batch, Block, BlockId, ChainId, Check, EngineKind, Epoch, Genesis, GroupId, Hash, Header,
@@ -53,7 +52,7 @@ impl StateView for WithoutMoves<'_> {
 }
 
 impl LedgerView for WithoutMoves<'_> {
-    fn visit_keys(&self, _: &Key, _: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+    fn scan(&self, _: &Key, _: crate::ScanVisitor<'_>) {
         unreachable!("moves are tested on ledgers")
     }
 

@@ -25,7 +25,7 @@ use crate::model::value::{Entry, Receipt, Value, Version};
 use crate::store::{BlockCommit, Store};
 use crate::tables::moves::markers::Markers;
 use crate::tables::recovery::ImposedEpoch;
-use crate::tree::Tree;
+use crate::tree::{Parallel, Tree, Workers};
 use latest::Latest;
 use seen::SeenSet;
 use std::collections::BTreeSet;
@@ -99,8 +99,8 @@ impl<S: Store> Ledger<S> {
         let header = genesis.base_header(group);
         let block = Arc::new(Block { header: header.clone(), payload: Payload::default() });
         let changes = first_state(genesis, group);
-        let tree = empty_tree(&store, genesis, group).update(hashes(&changes));
-        let outcome = outcome_of(&header, tree.root(), &[], merkle_list::root(&[]));
+        let tree = empty_tree(&store, genesis, group).update(hashes(&changes, &Parallel::default()));
+        let outcome = outcome_of(&header, tree.root(), Receipt::root_of(&[]), merkle_list::root(&[]));
         let commit = Arc::new(BlockCommit {
             block,
             outcome: outcome.clone(),
@@ -194,17 +194,29 @@ impl<S: Store> Ledger<S> {
             receipts, parties, changes, deferred, started, freed, outbox_root, footprint, ..
         } = execution;
         let markers = Markers::written_in(&changes).map(|markers| markers.by_slot());
-        let root = self.trees.advance_marked(hashes(&changes), markers.as_deref());
+        let (parallel, mut root, mut receipts_root) =
+            (trees.parallel().for_changes(changes.len()), Hash::ZERO, Hash::ZERO);
+        parallel.join(
+            || root = trees.advance_marked(hashes(&changes, &parallel), markers.as_deref()),
+            || {
+                receipts_root = Receipt::root_of(&receipts);
+                seen.advance(header.time_ms);
+                seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
+            },
+        );
         self.trees.set_tenure(self.state.moves().markers().map(|_| self.state.ownership().tenure()));
-        self.seen.advance(header.time_ms);
-        self.seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
         let next_epoch = self.state.epochs().next().map(|next| next.record.hash());
-        self.outcome = Outcome { next_epoch, ..outcome_of(header, root, &receipts, outbox_root) };
+        self.outcome = Outcome { next_epoch, ..outcome_of(header, root, receipts_root, outbox_root) };
         self.tip = header.clone();
         let outcome = self.outcome.clone();
         let commit = Arc::new(BlockCommit { block, outcome, receipts, parties, changes });
         self.unflushed.push(Arc::clone(&commit));
         Executed { commit, deferred, started, freed, footprint }
+    }
+
+    /// Has the host's threads hash the state and the receipts of large blocks.
+    pub fn set_workers(&mut self, workers: Arc<dyn Workers>) {
+        self.trees.set_parallel(Parallel(Some(workers)));
     }
 
     /// Reports that the store holds every block up to this height.
@@ -351,13 +363,16 @@ fn issue(genesis: &Genesis, group: GroupId) -> Vec<(Key, Option<Entry>)> {
     changes
 }
 
-fn hashes(changes: &[(Key, Option<Entry>)]) -> impl Iterator<Item = (&Key, Option<Hash>)> {
+fn hashes<'a>(
+    changes: &'a [(Key, Option<Entry>)],
+    parallel: &Parallel,
+) -> impl Iterator<Item = (&'a Key, Option<Hash>)> + use<'a> {
     let entries: Vec<&Entry> = changes.iter().filter_map(|(_, entry)| entry.as_ref()).collect();
-    let mut hashes = Entry::hash_each(&entries).into_iter();
+    let mut hashes = parallel.hash(&entries, Entry::hash_each).into_iter();
     changes.iter().map(move |(key, entry)| (key, entry.as_ref().and_then(|_| hashes.next())))
 }
 
-fn outcome_of(header: &Header, state_root: Hash, receipts: &[Receipt], outbox_root: Hash) -> Outcome {
+fn outcome_of(header: &Header, state_root: Hash, receipts_root: Hash, outbox_root: Hash) -> Outcome {
     Outcome {
         chain: header.chain,
         group: header.group,
@@ -365,7 +380,7 @@ fn outcome_of(header: &Header, state_root: Hash, receipts: &[Receipt], outbox_ro
         height: header.height,
         block_id: header.id(),
         state_root,
-        receipts_root: Receipt::root_of(receipts),
+        receipts_root,
         outbox_root,
         next_epoch: None,
     }

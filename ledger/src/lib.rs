@@ -86,11 +86,11 @@ pub use portable::{
     PortableReceipt, PortableSlotProof, PortableStateProof, SlotEntry,
 };
 pub use slots::{SLOTS, SlotMap, SlotSet, first_owner, first_slots, slot_of};
-pub use store::{BlockCommit, Store};
+pub use store::{BlockCommit, ScanVisitor, Store};
 pub use tables::{directory, locks};
 pub use tree::{
-    MAX_PAGE_BYTES, PageId, PageStore, Paging, SavedTree, SlotMarker, SlotProof, SlotState, StateProof, Tree,
-    TreeCheckpoint,
+    Job, MAX_PAGE_BYTES, PageId, PageStore, Paging, SavedTree, SlotMarker, SlotProof, SlotState, StateProof,
+    Tree, TreeCheckpoint, Workers,
 };
 pub use value::{
     AbortReason, Entry, FailureReason, Participant, Parties, Read, Receipt, SentDecision, TransactionOutcome,

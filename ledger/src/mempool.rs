@@ -103,7 +103,8 @@ pub struct Mempool {
     limits: Limits,
     bytes: usize,
     next_arrival: u64,
-    by_arrival: BTreeMap<u64, Waiting>,
+    /// Boxed, because a B-tree shifts its values at every removal.
+    by_arrival: BTreeMap<u64, Box<Waiting>>,
     /// How many of them are in a batch.
     batched: usize,
     arrivals: Lookup<TxId, u64>,
@@ -192,7 +193,7 @@ impl Mempool {
         let (is_batched, lacked_room) = (false, false);
         let waiting =
             Waiting { known, is_batched, deferred_at: None, origin, cost, full_blocks: 0, lacked_room };
-        self.by_arrival.insert(arrival, waiting);
+        self.by_arrival.insert(arrival, Box::new(waiting));
         if let Some(until_ms) = backoff.filter(|until_ms| *until_ms > self.block_time_ms) {
             self.hold(arrival, Parked::Backoff(until_ms));
         }
@@ -235,7 +236,8 @@ impl Mempool {
         exclude: &dyn Fn(&TxId) -> bool,
     ) -> Vec<&IdentifiedTransaction> {
         let (mut taken, mut room) = (Vec::new(), max_bytes);
-        for (arrival, Waiting { known, is_batched, .. }) in &self.by_arrival {
+        for (arrival, waiting) in &self.by_arrival {
+            let Waiting { known, is_batched, .. } = &**waiting;
             let unfit = known.size() > max_bytes || known.transaction.expires_at_ms < block_time_ms;
             if *is_batched || unfit || self.parked.contains_key(arrival) || exclude(&known.id()) {
                 continue;
@@ -254,9 +256,8 @@ impl Mempool {
     pub fn remove(&mut self, id: &TxId) -> bool {
         let Some(arrival) = self.arrivals.remove(id) else { return false };
         self.set_free(arrival);
-        let Some(Waiting { known, is_batched, origin, cost, .. }) = self.by_arrival.remove(&arrival) else {
-            return false;
-        };
+        let Some(waiting) = self.by_arrival.remove(&arrival) else { return false };
+        let Waiting { known, is_batched, origin, cost, .. } = *waiting;
         self.batched -= usize::from(is_batched);
         let signed = &known.transaction;
         self.bytes -= known.size();
@@ -326,7 +327,9 @@ impl Mempool {
     /// Unparks the transaction with this arrival number, if it is parked.
     fn set_free(&mut self, arrival: u64) {
         let Some(obstacle) = self.parked.remove(&arrival) else { return };
-        let Some(Waiting { known, deferred_at, .. }) = self.by_arrival.get(&arrival) else { return };
+        let Some(Waiting { known, deferred_at, .. }) = self.by_arrival.get(&arrival).map(Box::as_ref) else {
+            return;
+        };
         self.parked_by_expiry.remove(&(known.transaction.expires_at_ms, arrival));
         if let Some(turns) = self.parked_by_obstacle.get_mut(&obstacle) {
             turns.remove(&(deferred_at.unwrap_or_default(), known.id()));
@@ -449,9 +452,10 @@ impl Mempool {
 
     /// The transactions that could execute now and came as number `arrival` or later, oldest first, each with its number.
     pub fn since(&self, arrival: u64) -> impl Iterator<Item = (u64, &IdentifiedTransaction)> {
-        let may_go =
-            |(arrival, waiting): &(&u64, &Waiting)| !waiting.is_batched && !self.parked.contains_key(arrival);
-        self.by_arrival.range(arrival..).filter(may_go).map(|(number, waiting)| (*number, &waiting.known))
+        let later = self.by_arrival.range(arrival..);
+        later
+            .filter(|(number, waiting)| !waiting.is_batched && !self.parked.contains_key(number))
+            .map(|(number, waiting)| (*number, &waiting.known))
     }
 
     /// The next arrival number.

@@ -33,6 +33,9 @@ impl BlockCommit {
     }
 }
 
+/// Receives a key, the size of its entry and a function that may return the entry: see [`Store::scan`].
+pub type ScanVisitor<'a> = &'a mut dyn FnMut(&Key, usize, &dyn Fn() -> Option<Entry>) -> ControlFlow<()>;
+
 /// The flushed ledger of one group, as the pure crates read it. Reads never fail: a store that cannot read its disk ends
 /// the process with the reason. Height 0 holds the genesis state.
 pub trait Store: Debug {
@@ -61,6 +64,11 @@ pub trait Store: Debug {
                 flow = visit(&key, entry.size());
             }
         });
+    }
+    /// Like [`Store::visit_keys`], with a function that returns the key's entry if the store has it at hand. That saves a
+    /// lookup.
+    fn scan(&self, from: &Key, visit: ScanVisitor<'_>) {
+        self.visit_keys(from, &mut |key, size| visit(key, size, &|| None));
     }
     /// The block at a height, if it is kept.
     fn block(&self, height: Height) -> Option<Arc<Block>>;

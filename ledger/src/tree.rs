@@ -8,6 +8,7 @@
 //! The tree changes in place. What an update replaced is its `Undo`, which is enough to prove what older trees held
 //! (`past`). Of a large one only a part is in memory ([`Paging`]).
 
+mod batch;
 mod checkpoint;
 pub(crate) mod chunk;
 mod hashing;
@@ -21,6 +22,7 @@ mod proof;
 mod tests;
 mod together;
 mod whole;
+mod workers;
 
 pub use checkpoint::{SavedTree, TreeCheckpoint};
 pub use node::MAX_PAGE_BYTES;
@@ -28,10 +30,13 @@ pub use paging::{PageId, PageStore, Paging};
 pub(crate) use past::{Past, Undo};
 pub use proof::{OtherLeaf, StateProof};
 pub use whole::SlotProof;
+pub(crate) use workers::Parallel;
+pub use workers::{Job, Workers};
 
 use crate::model::slots::{SLOTS, SlotSet, slot_of_hashed};
+use batch::Batch;
 use borsh::{BorshDeserialize, BorshSerialize};
-use hashing::{AtOnce, EMPTY, FOREIGN, Hashing, TOP, root_hash, slot_text};
+use hashing::{EMPTY, FOREIGN, TOP, root_hash, slot_text};
 use node::Node;
 use page::head;
 use past::Replaced;
@@ -39,8 +44,6 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::hint::black_box;
-use together::Wanted;
 use witan_types::{Hash, Key, are_hashed_faster_together, sha256, sha256_each, sha256_pairs};
 
 /// What a group may do in a slot it owns.
@@ -133,9 +136,8 @@ const ALL_SLOTS: u16 = 1;
 /// enough independent hashes.
 const READ_TOGETHER: usize = 64;
 
-/// Above this many changes in a batch of slots, hashes are computed one by one, because batching takes a kilobyte per
-/// change.
-const MOST_TOGETHER: usize = 8_192;
+/// The number of such batches that threads update at once. Pages are evicted in between, which bounds their memory.
+const PARALLEL_BATCHES: usize = 16;
 
 /// A slot with its tree. The last one is that of the reserved keys, which has no marker.
 #[derive(Clone, Debug)]
@@ -158,6 +160,7 @@ pub struct Tree {
     next_out: usize,
     /// Whether any page may be out of memory.
     has_stored_pages: bool,
+    pub(crate) parallel: Parallel,
 }
 
 impl fmt::Debug for Tree {
@@ -177,8 +180,15 @@ impl Tree {
             }
         }
         let hashes = vec![Hash::ZERO; usize::from(index_of(RESERVED)) + 1];
-        let mut tree =
-            Tree { slots, hashes, paging: None, resident: 0, next_out: 0, has_stored_pages: false };
+        let mut tree = Tree {
+            slots,
+            hashes,
+            paging: None,
+            resident: 0,
+            next_out: 0,
+            has_stored_pages: false,
+            parallel: Parallel::default(),
+        };
         tree.refresh(tree.hashes_of((0..=RESERVED).map(|slot| (slot, EMPTY)).collect()));
         tree
     }
@@ -266,7 +276,8 @@ impl Tree {
         changes: impl IntoIterator<Item = (&'a Key, Option<Hash>)>,
     ) -> Undo {
         let (keys, entries): (Vec<&Key>, Vec<Option<Hash>>) = changes.into_iter().unzip();
-        let hashes = sha256_each(&keys, |key| &key.0);
+        let parallel = self.parallel.for_changes(keys.len());
+        let hashes = parallel.hash(&keys, |keys| sha256_each(keys, |key| &key.0));
         let places = keys.into_iter().zip(hashes).map(|(key, hash)| Place::of_hashed(key, hash));
         let mut changes: Vec<Change> =
             places.zip(entries).map(|(place, entry)| Change { place, entry }).collect();
@@ -276,10 +287,13 @@ impl Tree {
         let mut slots: Vec<&mut [Change]> =
             changes.chunk_by_mut(|one, other| one.place.slot == other.place.slot).collect();
         let mut roots = Vec::with_capacity(slots.len());
-        for near in slots.chunks_mut(READ_TOGETHER) {
-            near.iter().for_each(|changes| self.read_ahead(changes));
-            near.iter_mut().for_each(|changes| self.exchange(changes));
-            roots.extend(self.refresh_slots(together, near));
+        let at_once = if parallel.0.is_some() { PARALLEL_BATCHES } else { 1 };
+        for near in slots.chunks_mut(READ_TOGETHER * at_once) {
+            let batches = Batch::split(&mut self.slots, near, READ_TOGETHER);
+            for updated in parallel.map(batches, |batch| batch.update(together)) {
+                self.resident = self.resident + updated.resident_after - updated.resident_before;
+                roots.extend(updated.roots);
+            }
             self.page_out();
         }
         let hashes = self.refresh(self.hashes_of(roots));
@@ -289,28 +303,11 @@ impl Tree {
     /// Asks the page store to read the stored pages of these keys in the background.
     pub(crate) fn prefetch(&self, keys: impl Iterator<Item = impl Borrow<Key>>) {
         let Some(paging) = self.paging.as_ref().filter(|_| self.has_stored_pages) else { return };
-        let places = keys.map(|key| Place::of(key.borrow()));
+        let keys: Vec<_> = keys.collect();
+        let hashes = sha256_each(&keys, |key| &key.borrow().0);
+        let places = keys.iter().zip(hashes).map(|(key, hash)| Place::of_hashed(key.borrow(), hash));
         let pages = places.filter_map(|place| self.slot(place.slot)?.root.stored_page(&place.path));
         paging.store.prefetch(pages.collect());
-    }
-
-    /// Prefetches the memory that an update will read. These loads overlap, while the update would wait for each before it
-    /// can hash.
-    fn read_ahead(&self, changes: &[Change]) {
-        for Change { place, .. } in changes {
-            black_box(self.slot(place.slot).map(|slot| slot.root.read_ahead(&place.path)));
-        }
-    }
-
-    /// Applies the changes of one slot, and leaves the previous entry in each.
-    fn exchange(&mut self, changes: &mut [Change]) {
-        let Some(Change { place, .. }) = changes.first().copied() else { return };
-        let Some(slot) = self.slots.get_mut(usize::from(place.slot)) else { return };
-        let owned = slot.marker.is_some() || place.is_reserved();
-        assert!(owned, "a change in slot {}, which this group does not own", place.slot);
-        self.resident -= slot.root.resident();
-        slot.root.exchange(0, changes);
-        self.resident += slot.root.resident();
     }
 
     /// Evicts the excess pages, round robin by slot, so that a frequently changed page is written at most once per round.
@@ -323,30 +320,6 @@ impl Tree {
             }
             self.next_out = (self.next_out + 1) % self.slots.len();
         }
-    }
-
-    /// Recomputes the hashes above these changes, of which each item has one slot's. Returns each slot with its root.
-    fn refresh_slots(&mut self, together: bool, changes: &[&mut [Change]]) -> Vec<(u16, Hash)> {
-        let count = changes.iter().map(|changes| changes.len()).sum();
-        if together && count <= MOST_TOGETHER {
-            let mut wanted = Wanted::with_room_for(count);
-            self.walk(&mut wanted, changes).for_each(drop);
-            self.walk(&mut wanted.make(), changes).collect()
-        } else {
-            self.walk(&mut AtOnce, changes).collect()
-        }
-    }
-
-    fn walk<H: Hashing>(
-        &mut self,
-        hashing: &mut H,
-        changes: &[&mut [Change]],
-    ) -> impl Iterator<Item = (u16, H::Hash)> {
-        changes.iter().filter_map(|changes| {
-            let slot = changes.first()?.place.slot;
-            let root = &mut self.slots.get_mut(usize::from(slot))?.root;
-            Some((slot, root.refresh(hashing, 0, changes)))
-        })
     }
 
     /// Proves what the tree holds at a key: its entry, or that there is none. In a slot of another group neither can
@@ -374,7 +347,8 @@ impl Tree {
     fn hashes_of(&self, roots: Vec<(u16, Hash)>) -> Vec<(u16, Hash)> {
         let marker = |slot: u16| self.slot(slot).and_then(|slot| slot.marker);
         let owned = roots.iter().filter_map(|(slot, root)| Some((marker(*slot)?, *root)));
-        let mut owned = sha256_each(&owned.collect::<Vec<_>>(), slot_text).into_iter();
+        let mut owned =
+            self.parallel.hash(&owned.collect::<Vec<_>>(), |owned| sha256_each(owned, slot_text)).into_iter();
         let hash = |(slot, root): (u16, Hash)| {
             let hash = match marker(slot) {
                 Some(_) => owned.next().unwrap_or_default(),
@@ -404,7 +378,7 @@ impl Tree {
             level.iter_mut().for_each(|index| *index /= 2);
             level.dedup();
             let pair = |index: &u16| (TOP, self.hash(2 * index), self.hash(2 * index + 1));
-            let hashes = sha256_pairs(&level.iter().map(pair).collect::<Vec<_>>());
+            let hashes = self.parallel.hash(&level.iter().map(pair).collect::<Vec<_>>(), sha256_pairs);
             for (index, hash) in level.iter().zip(hashes) {
                 self.replace(*index, hash, &mut replaced);
             }

@@ -38,6 +38,7 @@ use crate::runtime::adopt::{self, Admission, Adopter, GroupTask, RootReach, Send
 use crate::runtime::checkpoints;
 use crate::runtime::event_loop::EventLoop;
 use crate::runtime::groups::{self, mempool_limits};
+use crate::runtime::hashing;
 use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
@@ -320,7 +321,11 @@ impl Starting<'_> {
             shared.tracer.clone().map(BlockObserver::start).transpose().map_err(NodeError::Thread)?;
         // The highest bits of a request ID have other uses.
         let host = Host::new(self.keys.node_id(), directory, rand::random::<u64>() >> 4);
-        Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared)).observed_by(observer))
+        let threads = self.config.storage.tree_threads.0.map_or_else(half_the_cores, |count| count as usize);
+        let workers = hashing::start(threads).map_err(NodeError::Thread)?;
+        Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared))
+            .observed_by(observer)
+            .hashing_on(workers))
     }
 
     fn senders(&self) -> Senders {
@@ -379,7 +384,10 @@ impl Starting<'_> {
         done: &SyncSender<Command>,
     ) -> Result<Writers, NodeError> {
         let (home, min_free) = (self.home.root().to_owned(), self.config.storage.min_free_bytes);
-        Writers::start(storage, home, possible_groups(), min_free, disk, done).map_err(NodeError::Thread)
+        let store =
+            |group| (group, storage.ledger(group).indexing_signers(self.config.storage.index_signers));
+        Writers::start(storage, home, possible_groups().map(store).collect(), min_free, disk, done)
+            .map_err(NodeError::Thread)
     }
 
     fn hosted(&self) -> Vec<GroupId> {
@@ -468,6 +476,8 @@ impl Starting<'_> {
             },
             remote: Arc::new(elsewhere),
             expensive: ExpensiveReads::new(),
+            commands: peer_verifier.commands.clone(),
+            awaited_seals: Default::default(),
         };
         let handles = Handles {
             name: self.config.node.name.clone(),

@@ -7,6 +7,7 @@ pub(crate) mod checkpoints;
 mod command;
 pub(crate) mod event_loop;
 pub(crate) mod groups;
+pub(crate) mod hashing;
 pub(crate) mod outbound;
 mod releases;
 pub(crate) mod shared;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::execute::Footprint;
-use witan_ledger::{BlockCommit, Directory, Origin};
+use witan_ledger::{BlockCommit, Directory, Origin, Workers};
 use witan_types::{
     Envelope, Epoch, GroupId, Height, IdentifiedTransaction, Key, NodeId, Seal, SealedHeader, TxId,
 };
@@ -73,6 +73,10 @@ pub enum Timer {
     Reads,
     /// The host's own timer for withheld transactions.
     LookAhead,
+    /// Fires when a crash-fault leader has decided no block for a moment.
+    Pause,
+    /// Sends the seal shares that a member of a crash-fault group has delayed.
+    Shares,
 }
 
 /// An input to a replica.
@@ -157,6 +161,12 @@ pub enum Event {
     Schedule(Schedule),
     /// The host's cache, which spares a participant the verification of prepares that this node has seen.
     Signatures(SharedSignatures),
+    /// The host's threads for hashing.
+    Workers(Arc<dyn Workers>),
+    /// This peer waits for the next blocks, so a crash-fault group does not delay the news of them.
+    Awaited(NodeId),
+    /// A client waits for the seal of this executed block.
+    SealAwaited(Height),
 }
 
 /// A shard's position among the hosted shards with which it exchanges messages.

@@ -60,6 +60,12 @@ pub enum PlantedFault {
     WithholdsAdds,
     /// Withheld transactions count as work, and so start view timers.
     WithheldIsWork,
+    /// Delayed shares leave only when there are enough of them.
+    IdleTailStaysUnsealed,
+    /// The share of a block with an envelope is delayed like any other.
+    EnvelopesWaitForTimer,
+    /// A client that waits for a seal does not end the delay of its shares.
+    ClientsWaitForTimer,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

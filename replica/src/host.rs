@@ -390,7 +390,7 @@ impl<R> Host<R> {
 
     /// Handles a peer's request, and returns whether a response was queued.
     pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, mut message: VerifiedMessage) -> bool {
-        if let Some(answer) = message.plain().and_then(|plain| self.answer_poll(plain)) {
+        if let Some(answer) = message.plain().and_then(|plain| self.answer_poll(now, from, plain)) {
             self.actions.push((message.group(), Action::Respond(responder, answer)));
             return true;
         }

@@ -6,11 +6,12 @@
 
 mod contact;
 mod epochs;
+mod lazy;
 mod scheduling;
 mod sync;
 
 use crate::batches::{BatchFetcher, Batches};
-use crate::commit::{Collection, Sealing, WriteQueue};
+use crate::commit::{Collection, Lazy, Sealing, WriteQueue};
 use crate::context::{Context, Step};
 use crate::event::{Admission, LowSpace, Now, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
@@ -47,6 +48,7 @@ pub(crate) struct Pipeline<S> {
     validator: BlockValidator,
     sealing: Sealing,
     collection: Collection,
+    lazy: Lazy,
     writes: WriteQueue,
     inbox: Inbox,
     logged: LoggedBlocks,
@@ -90,6 +92,7 @@ impl<S: Store> Pipeline<S> {
             validator: BlockValidator::default(),
             sealing: Sealing::new(cx.ledger.store().sealed_tip()),
             collection: Collection::default(),
+            lazy: Lazy::default(),
             writes: WriteQueue::default(),
             inbox: Inbox::default(),
             logged: LoggedBlocks::default(),
@@ -257,6 +260,9 @@ impl<S: Store> Pipeline<S> {
             // Clients retry after this answer. Any other would rest on discarded blocks.
             return step.effects.admissions.push((ticket, vec![Admission::MempoolFull; list.len()]));
         }
+        if let Some((Origin::Peer(node), _)) = list.first() {
+            self.on_awaited(step, Some(*node));
+        }
         let added = self.pool.on_submit(&self.cx, step, ticket, list);
         self.batches.disseminate(&self.cx, step, &mut self.pool, added);
     }
@@ -278,10 +284,12 @@ impl<S: Store> Pipeline<S> {
     ) -> Option<ValidatorIndex> {
         match content {
             Content::Transactions(list) => {
+                self.on_forwarded(step, source);
                 let added = self.pool.on_transactions(&self.cx, step, source, list);
                 self.batches.disseminate(&self.cx, step, &mut self.pool, added);
             }
             Content::Batch(batch) => {
+                self.on_forwarded(step, source);
                 if self.batches.on_batch(&self.cx, step, &mut self.pool, source.node(), batch) {
                     self.execute_decided(step);
                 }
@@ -310,6 +318,7 @@ impl<S: Store> Pipeline<S> {
         match message {
             Message::Heartbeat(heartbeat) => return self.on_heartbeat(step, from, (heartbeat, arrival)),
             Message::Shares { again, shares } => {
+                self.lazy.want(shares.last().map_or(0, |share| share.outcome.height));
                 self.sealing.on_shares(&self.cx, step, from, again, shares);
                 self.seal_ready(step);
             }
@@ -416,8 +425,14 @@ impl<S: Store> Pipeline<S> {
             Timer::Gather => self.batches.flush_if_due(&self.cx, step, &mut self.pool),
             Timer::Due => self.proposer.on_due_timer(),
             Timer::Seal => self.collection.on_timer(&self.cx, step, &self.sealing),
-            // Every step checks whether to propose, and the replica handles the engine's timers.
-            Timer::Propose | Timer::Engine(_) | Timer::Revalidate | Timer::Reads | Timer::LookAhead => {}
+            // Every step checks whether to propose, and the replica handles the timers that involve the engine.
+            Timer::Propose
+            | Timer::Engine(_)
+            | Timer::Revalidate
+            | Timer::Reads
+            | Timer::LookAhead
+            | Timer::Pause
+            | Timer::Shares => {}
         }
     }
 
@@ -452,6 +467,7 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_shutdown(&mut self, step: &mut Step) {
         self.pool.on_shutdown(&self.cx, step);
+        self.lazy.on_pause(false);
     }
 }
 
@@ -531,8 +547,10 @@ impl<S: Store> Pipeline<S> {
             self.batches.pop_decided();
             self.batches.mark_executed(&self.cx, &block, &inlined);
             let outcome = self.execute(step, inlined);
-            if let Some(share) = self.sign(outcome) {
-                self.collection.send_share(&self.cx, step, block.header.proposer, share);
+            match self.sign(outcome) {
+                Some(share) if Lazy::applies(&self.cx) => self.lazy.hold(&self.cx, step, share),
+                Some(share) => self.collection.send_share(&self.cx, step, block.header.proposer, share),
+                None => {}
             }
             self.seal_ready(step);
         }

@@ -4,6 +4,7 @@ mod branches;
 mod certificates;
 mod epochs;
 mod inspection;
+mod lazy;
 mod open;
 mod recovery;
 mod views;
@@ -12,6 +13,7 @@ pub(crate) use open::open_member_with;
 pub use open::{Open, Opened, open_group, open_group_screened, open_member};
 
 use crate::branch::Discounted;
+use crate::commit::Lazy;
 use crate::context::Step;
 use crate::deferred::Deferred;
 use crate::engine::{EngineInput as Input, EngineOutputs, Running, Startup};
@@ -159,6 +161,10 @@ pub trait Group: Send + Debug {
     fn log_unbroken_since(&self) -> Option<Epoch> {
         None
     }
+    /// Whether news of a block is delayed or may be, which [`Event::Awaited`] prevents.
+    fn may_delay_news(&self) -> bool {
+        false
+    }
     /// The state from which the host serves reads and schedules across shards, unless the ledger must not be served.
     fn inspect(&self) -> Option<Inspection<'_>> {
         None
@@ -228,6 +234,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::Round(round) => self.pipeline.set_round(round),
             Event::Schedule(schedule) => self.pipeline.on_schedule(schedule),
             Event::Signatures(cache) => self.pipeline.set_signatures(cache),
+            Event::Workers(workers) => self.pipeline.set_workers(workers),
+            Event::Awaited(node) => self.pipeline.on_awaited(step, Some(node)),
+            Event::SealAwaited(height) => self.pipeline.on_seal_awaited(height),
             Event::Stretch(factor) => self.pipeline.set_stretch(factor),
             Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
             Event::PeerPruned(node, floor) => self.pipeline.on_peer_pruned(&node, floor),
@@ -304,6 +313,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                     self.drive(step, validated.map(|(id, verdict)| Input::Validated(id, verdict)));
                 }
             }
+            Timer::Pause | Timer::Shares => self.pipeline.on_lazy_timer(&timer, self.has_undecided()),
             other => self.pipeline.on_timer(step, &other),
         }
     }
@@ -343,6 +353,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.follow_view(step);
         self.replay_deferred(step);
         self.run_engine(step);
+        self.flush_lazy(step);
         // The engine may have decided a block meanwhile.
         step.effects.needs_schedule |= self.pipeline.needs_schedule(step.now);
         self.pipeline.await_seal(step);
@@ -408,6 +419,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.pipeline.on_logged(outputs.recorded);
         let validated = outputs.validate.into_iter().filter_map(|block| self.pipeline.validate(step, block));
         let inputs = validated.map(|(id, verdict)| Input::Validated(id, verdict)).collect();
+        if outputs.has_new_notices && self.pipeline.lazy().is_some() {
+            Lazy::on_decided(step);
+        }
         for block in outputs.decided {
             self.pipeline.on_decided(step, block);
         }
@@ -547,6 +561,10 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn log_unbroken_since(&self) -> Option<Epoch> {
         self.log.unbroken_since()
+    }
+
+    fn may_delay_news(&self) -> bool {
+        self.pipeline.lazy().is_some_and(|lazy| lazy.has_shares() || self.has_undecided())
     }
 
     fn inspect(&self) -> Option<Inspection<'_>> {

@@ -482,7 +482,7 @@ impl MessageVerifier {
                 return Err(Rejection::NotAValidator);
             }
             Message::Shares { shares, .. } => {
-                shares.iter().all(|share| self.is_ours(&share.outcome) && share.verify(&self.committee))
+                shares.iter().all(|share| self.is_ours(&share.outcome)) && self.committee.are_signed(shares)
             }
             Message::Seals(seals) => {
                 seals.iter().all(|seal| self.is_ours(&seal.outcome) && seal.verify(&self.committee).is_ok())

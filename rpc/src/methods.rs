@@ -304,7 +304,8 @@ methods! {
     } -> view::TxStatusView, "The transaction's status (unknown if this node has no record of it), and proof if requested.",
         {"txId": example::tx_id().to_string()};
 
-    /// Lists finished transactions, newest first: all of them, or those that an account signed or was paid by.
+    /// Lists finished transactions, newest first: all of them, or those that an account signed or was paid by. An account's
+    /// list fails with NOT_FOUND at blocks that the node wrote without `storage.index_signers`.
     "tx_list" ListTransactions {
         /// The account, witan1... Default: all accounts.
         account "account": Option<IdText<Account>>,

@@ -42,7 +42,7 @@ pub(crate) const CHANGES: &str = "changes";
 /// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
 /// a live key's latest version remains, and the value is its entry itself.
 pub(crate) const HISTORY: &str = "history";
-/// By height, compressed, without the large values that are among the changes.
+/// By height, compressed, without the values that are among the changes. Below format 11, only large ones are left out.
 pub(crate) const BLOCKS: &str = "blocks";
 /// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
 pub(crate) const RECEIPTS: &str = "receipts";

@@ -37,7 +37,8 @@ pub(crate) const FAILOVER_LEDGER: u32 = 8;
 pub(crate) const LEASE_LEDGER: u32 = 9;
 /// The format of a ledger whose blocks or state refer to large values among the changes.
 pub(crate) const SHARED_LEDGER: u32 = 10;
-/// The format of a ledger with a group that runs protocol version 6.
+/// The format of a ledger with a group that runs protocol version 6, or with gaps in its index of signers. Its new blocks
+/// are compact.
 pub(crate) const GENERATION_LEDGER: u32 = 11;
 
 /// Returns the name of each database with the oldest and the newest format that this version opens.

@@ -23,6 +23,55 @@ pub(crate) fn join(group: GroupId, parts: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
+/// Builds one key after another in the same memory, for the many entries of a block.
+#[derive(Default)]
+pub(crate) struct Buffer(Vec<u8>);
+
+impl Buffer {
+    fn start(&mut self, group: GroupId) -> &mut Vec<u8> {
+        self.0.clear();
+        self.0.extend_from_slice(&group.0.to_be_bytes());
+        &mut self.0
+    }
+
+    /// See [`state`].
+    pub(crate) fn state(&mut self, group: GroupId, key: &Key) -> &[u8] {
+        self.start(group).extend_from_slice(&key.0);
+        &self.0
+    }
+
+    /// See [`history`].
+    pub(crate) fn history(&mut self, group: GroupId, key: &Key, height: Height) -> &[u8] {
+        let bytes = self.start(group);
+        escape_onto(key, bytes);
+        bytes.extend_from_slice(&TERMINATOR);
+        bytes.extend_from_slice(&(!height).to_be_bytes());
+        bytes
+    }
+
+    /// See [`transaction`].
+    pub(crate) fn transaction(&mut self, group: GroupId, id: &TxId) -> &[u8] {
+        self.start(group).extend_from_slice(id.0.as_bytes());
+        &self.0
+    }
+
+    /// The key of an account's entries in a block, which sorts newest first.
+    pub(crate) fn listed(&mut self, group: GroupId, account: &Account, height: Height) -> &[u8] {
+        let bytes = self.start(group);
+        bytes.extend_from_slice(&account.0.0);
+        bytes.extend_from_slice(&(!height).to_be_bytes());
+        bytes
+    }
+}
+
+/// Builds a single key, of which `variable_bytes` are a user's.
+fn built(variable_bytes: usize, build: impl FnOnce(&mut Buffer) -> &[u8]) -> Vec<u8> {
+    let mut buffer =
+        Buffer(Vec::with_capacity(GROUP_BYTES + variable_bytes + TERMINATOR.len() + HEIGHT_BYTES));
+    build(&mut buffer);
+    buffer.0
+}
+
 /// Where a group's range starts.
 pub(crate) fn group_start(group: GroupId) -> Vec<u8> {
     join(group, &[])
@@ -50,7 +99,7 @@ pub(crate) fn undo(group: GroupId, height: Height) -> Vec<u8> {
 
 /// Of an entry of the newest state.
 pub(crate) fn state(group: GroupId, key: &Key) -> Vec<u8> {
-    join(group, &[&key.0])
+    built(key.0.len(), |buffer| buffer.state(group, key))
 }
 
 /// The state key inside [`state`]'s encoding.
@@ -81,7 +130,7 @@ pub(crate) fn decode_item(bytes: &[u8]) -> Option<(Height, u32)> {
 
 /// Of what concerns an account in a block: newest first.
 pub(crate) fn listed(group: GroupId, account: &Account, height: Height) -> Vec<u8> {
-    join(group, &[&account.0.0, &(!height).to_be_bytes()])
+    built(size_of::<Account>(), |buffer| buffer.listed(group, account, height))
 }
 
 /// The first key past what concerns an account; `None` for the last there can be.
@@ -103,7 +152,7 @@ pub(crate) fn decode_listed(bytes: &[u8]) -> Option<Height> {
 
 /// Of a transaction's place.
 pub(crate) fn transaction(group: GroupId, id: &TxId) -> Vec<u8> {
-    join(group, &[id.0.as_bytes()])
+    built(size_of::<TxId>(), |buffer| buffer.transaction(group, id))
 }
 
 /// Of a consensus record.
@@ -133,18 +182,22 @@ pub(crate) fn decode_seq(bytes: &[u8]) -> Option<u64> {
 
 fn escape(key: &Key) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(key.0.len() + 8);
-    for byte in &key.0 {
-        match byte {
-            0 => bytes.extend_from_slice(&ESCAPED_ZERO),
-            other => bytes.push(*other),
-        }
-    }
+    escape_onto(key, &mut bytes);
     bytes
+}
+
+fn escape_onto(key: &Key, bytes: &mut Vec<u8>) {
+    for (index, run) in key.0.split(|byte| *byte == 0).enumerate() {
+        if index > 0 {
+            bytes.extend_from_slice(&ESCAPED_ZERO);
+        }
+        bytes.extend_from_slice(run);
+    }
 }
 
 /// Of the version of a key written at a height: the place to seek for the newest version up to that height.
 pub(crate) fn history(group: GroupId, key: &Key, height: Height) -> Vec<u8> {
-    join(group, &[&escape(key), &TERMINATOR, &(!height).to_be_bytes()])
+    built(key.0.len(), |buffer| buffer.history(group, key, height))
 }
 
 /// Before every version of a key.

@@ -3,6 +3,8 @@
 mod changes;
 mod check;
 mod checkpoint;
+mod compact_block;
+mod compression;
 mod install;
 mod items;
 mod list_deltas;
@@ -43,7 +45,6 @@ use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Entry};
 use witan_types::Key;
 use witan_types::action::{FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
-use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
 /// Prefix of the height of a group's newest block, in the default family.
@@ -59,6 +60,8 @@ const PINNED: &[u8] = b"pinned";
 const BASE: &[u8] = b"base";
 /// Prefix of the oldest height of that snapshot's receipts, in the default family. Absent once they are pruned.
 const OLDEST_RECEIPTS: &[u8] = b"receipts";
+/// Prefix of the newest height whose transactions are not indexed by their signers, in the default family.
+const UNINDEXED: &[u8] = b"unindexed";
 /// Prefix of the mark of a group whose install is incomplete, in the default family.
 const INSTALLING: &[u8] = b"installing";
 
@@ -74,6 +77,7 @@ pub struct LedgerStore {
     group: GroupId,
     trees: Arc<Trees>,
     on_failure: FailureHandler,
+    indexes_signers: bool,
 }
 
 impl fmt::Debug for LedgerStore {
@@ -89,7 +93,14 @@ impl LedgerStore {
         trees: Arc<Trees>,
         on_failure: FailureHandler,
     ) -> LedgerStore {
-        LedgerStore { instance, group, trees, on_failure }
+        LedgerStore { instance, group, trees, on_failure, indexes_signers: true }
+    }
+
+    /// Sets whether the blocks written through this handle are indexed by signer, as they are by default. See
+    /// [`LedgerStore::unindexed`].
+    #[must_use]
+    pub fn indexing_signers(self, indexes_signers: bool) -> LedgerStore {
+        LedgerStore { indexes_signers, ..self }
     }
 
     /// Whose ledger it is.
@@ -160,28 +171,30 @@ impl LedgerStore {
         let (block, height) = (&commit.block, commit.block.header.height);
         let at_height = keys::at_height(self.group, height);
         let carried: usize = block.payload.transactions().map(IdentifiedTransaction::size).sum();
-        let mut block_bytes = Vec::with_capacity(carried.saturating_add(AROUND_TRANSACTIONS));
-        encode_onto(&**block, &mut block_bytes);
-        let mut batch = WriteBatch::with_capacity_bytes(block_bytes.len().saturating_mul(BATCH_TO_BLOCK));
+        let mut batch = WriteBatch::with_capacity_bytes((carried + AROUND_TRANSACTIONS) * BATCH_TO_BLOCK);
         let shares_values = self.put_changes(&mut batch, height, &commit.changes);
         self.put_undo(&mut batch, height, &commit.changes)?;
         let has_references = self.put_receipts(&mut batch, commit);
         batch.put_cf(self.instance.family(HEADERS), &at_height, block.header.encode());
-        batch.put_cf(
-            self.instance.family(BLOCKS),
-            &at_height,
-            shared_values::stored_block(commit, &block_bytes),
-        );
+        let stored_format = self.instance.format()?;
+        let is_compact = stored_format >= Some(GENERATION_LEDGER);
+        let stored =
+            if is_compact { compact_block::encode(commit) } else { shared_values::stored_block(commit) };
+        batch.put_cf(self.instance.family(BLOCKS), &at_height, stored);
+        let is_unindexed = !self.indexes_signers && !commit.receipts.is_empty();
+        if is_unindexed {
+            batch.put(self.meta_key(UNINDEXED), height.to_be_bytes());
+        }
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = (uses_generations(commit).then_some(GENERATION_LEDGER))
+        let format = ((is_compact || is_unindexed || uses_generations(commit)).then_some(GENERATION_LEDGER))
             .or(shares_values.then_some(SHARED_LEDGER))
-            .or(uses_leases(commit).then_some(LEASE_LEDGER))
-            .or(uses_failover(commit).then_some(FAILOVER_LEDGER))
-            .or(uses_moves(commit).then_some(MOVE_LEDGER))
-            .or(uses_epochs(commit).then_some(EPOCH_LEDGER))
+            .or_else(|| uses_leases(commit).then_some(LEASE_LEDGER))
+            .or_else(|| uses_failover(commit).then_some(FAILOVER_LEDGER))
+            .or_else(|| uses_moves(commit).then_some(MOVE_LEDGER))
+            .or_else(|| uses_epochs(commit).then_some(EPOCH_LEDGER))
             .or(has_references.then_some(SNAPSHOT_LEDGER));
-        let raises_format = format.is_some() && self.instance.format()? < format;
+        let raises_format = stored_format < format;
         // The lock keeps a concurrent pruning step from lowering the format again.
         let floors = raises_format.then(|| self.trees.lock_floors());
         if let Some(format) = format.filter(|_| floors.is_some()) {

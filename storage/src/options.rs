@@ -39,8 +39,10 @@ const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
 const MAX_RANGE_TOMBSTONES: u32 = 512;
 /// One write buffer of a column family that holds little.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
-/// What the write-ahead logs of one instance may take on disk before buffers are flushed.
+/// What the write-ahead logs of the consensus log may take on disk before buffers are flushed.
 const MAX_WAL_BYTES: u64 = 64 * 1024 * 1024;
+/// The same for the ledger, whose small families never fill a buffer and so keep it at the limit. A start replays all of it.
+const MAX_LEDGER_WAL_BYTES: u64 = 24 * 1024 * 1024;
 /// The most tables that one instance has open.
 const OPEN_TABLES: u16 = 256;
 /// The most that the ledger and the consensus log have open together.
@@ -202,7 +204,7 @@ pub(crate) fn database(role: Role) -> rocksdb::Options {
     });
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_paranoid_checks(true);
-    options.set_max_total_wal_size(MAX_WAL_BYTES);
+    options.set_max_total_wal_size(if role == Role::Ledger { MAX_LEDGER_WAL_BYTES } else { MAX_WAL_BYTES });
     options.set_max_background_jobs(BACKGROUND_JOBS);
     options.set_max_open_files(i32::from(OPEN_TABLES));
     options.set_bytes_per_sync(BYTES_PER_SYNC);

@@ -181,6 +181,27 @@ proptest! {
     }
 
     #[test]
+    fn without_the_index_of_signers_the_gap_is_known_and_each_block_still_lists_them(
+        blocks in vec(vec(wish(), 0..4), 1..8), indexed_from in 0_usize..5,
+    ) {
+        let (dir, story) = (tempfile::tempdir().unwrap(), Story::tell(&blocks));
+        let ledger = open(dir.path()).unwrap().ledger(GROUP);
+        let (without, with) = story.commits.split_at(indexed_from);
+        commit(&ledger.clone().indexing_signers(false), without);
+        commit(&ledger, with);
+        let gap = without.iter().rposition(|commit| !commit.receipts.is_empty()).map(|at| at as Height);
+        assert_eq!(ledger.unindexed(), gap);
+        for of in (0..ACCOUNTS).map(account) {
+            let mut all = story.expected(Some(of), last_of(Height::MAX), usize::MAX);
+            let by_block = (0..story.commits.len() as Height).flat_map(|height| ledger.transactions_at(&of, height));
+            assert!(by_block.eq(all.iter().rev().copied()));
+            let mut listed = ledger.transactions(Some(&of), last_of(Height::MAX), 999);
+            [&mut all, &mut listed].into_iter().for_each(|list| list.retain(|it| Some(it.at.height) > gap));
+            assert_eq!(listed, all);
+        }
+    }
+
+    #[test]
     fn the_versions_of_a_key_are_all_that_were_ever_written(
         steps in vec(proptest::option::of(proptest::option::of(any::<u8>())), 1..20), from in 0_u64..25,
     ) {

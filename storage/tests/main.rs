@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
 mod common;
+mod compact_blocks;
 mod crash;
 mod evidence;
 mod files;

@@ -8,7 +8,7 @@ use witan_ledger::Store;
 use witan_storage::LedgerStore;
 use witan_types::{Height, Key, Op};
 
-fn put(name: impl std::fmt::Display, value: Vec<u8>) -> Op {
+pub(crate) fn put(name: impl std::fmt::Display, value: Vec<u8>) -> Op {
     Op::Put { key: own(name), value }
 }
 
@@ -34,12 +34,17 @@ fn write(dir: &Path, tip: Height) -> LedgerStore {
 }
 
 fn assert_whole(store: &LedgerStore, tip: Height) {
+    assert_whole_under(workload, store, tip);
+}
+
+pub(crate) fn assert_whole_under(workload: fn(Height) -> Vec<Vec<Op>>, store: &LedgerStore, tip: Height) {
     let model = model_of(tip, workload);
     assert_matches(store, &model);
     (store.floor()..=tip).for_each(|height| assert_eq!(store.block(height), model.block(height)));
     let state = |store: &dyn Store| {
         let mut state = Vec::new();
-        store.visit_keys(&Key(Vec::new()), &mut |key, size| {
+        store.scan(&Key(Vec::new()), &mut |key, size, read| {
+            assert!(read().is_none_or(|entry| store.entry(key) == Some(entry)));
             state.push((key.clone(), size, store.entry(key)));
             ControlFlow::Continue(())
         });

@@ -145,6 +145,15 @@ impl Committee {
             .is_none()
     }
 
+    /// Whether every share is signed by the member that it names. They are verified as one batch.
+    pub fn are_signed(&self, shares: &[crate::SealShare]) -> bool {
+        let item = |share: &crate::SealShare| {
+            let (key, message) = (*self.key(share.validator)?, share.outcome.signing_bytes());
+            Some(Signed { key, message, signature: share.signature })
+        };
+        shares.iter().map(item).collect::<Option<_>>().is_some_and(|items| self.first_wrong(items).is_none())
+    }
+
     /// Adds signatures that the caller knows to be valid to the cache.
     pub(crate) fn cache(&self, message: &[u8], signatures: &QuorumSignatures) {
         let item =

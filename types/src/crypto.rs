@@ -17,8 +17,15 @@ use std::fmt;
 use zeroize::Zeroize;
 
 /// An ed25519 public key in its 32-byte encoding. Holding one says nothing about its validity: verification does.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
 pub struct PublicKey(pub [u8; 32]);
+
+impl std::hash::Hash for PublicKey {
+    #[inline]
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        Hash(self.0).hash(state);
+    }
+}
 
 /// The field's order, 2^255 - 19, little endian, with another last byte first.
 const fn field_order_with(first: u8) -> [u8; 32] {

@@ -13,8 +13,16 @@ use std::fmt;
 use std::str::FromStr;
 
 /// A SHA-256 value: 32 bytes, shown as lowercase `0x` hex.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, BorshSerialize, BorshDeserialize)]
 pub struct Hash(pub [u8; 32]);
+
+/// Two integers take a table's hasher a fraction of the time that a slice does.
+impl std::hash::Hash for Hash {
+    #[inline]
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.0.as_chunks().0.iter().for_each(|half| state.write_u128(u128::from_ne_bytes(*half)));
+    }
+}
 
 impl Hash {
     /// The all-zero value: "none" where a format has a fixed place for a hash.

@@ -58,6 +58,11 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         self.entries.insert(key, value)
     }
 
+    /// The value of a key, which `make` provides if it has none.
+    pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
+        self.entries.entry(key).or_insert_with(make)
+    }
+
     /// Takes a key out, with what it stood for.
     pub fn remove<Q: Eq + Hash + ?Sized>(&mut self, key: &Q) -> Option<V>
     where

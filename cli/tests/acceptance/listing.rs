@@ -1,6 +1,7 @@
 //! What was and what would be, as users ask for it: lists of transactions, histories of keys, dry runs, evidence.
 
-use crate::network::{Testnet, put};
+use crate::network::{Testnet, put, tell_story};
+use crate::slots::Slot;
 use crate::wait::{require_eq, satisfying, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -9,6 +10,7 @@ use witan_rpc::{
     AccountRole, Client, ClientError, ListedTransaction, RpcError, SimulatedState, TransactionDetail,
     TransactionState, Wait,
 };
+use witan_testnet::local::Spec;
 use witan_types::{Account, GroupId, Key, Op, SignedTransaction, TxId};
 
 /// How long a client waits for one transaction.
@@ -26,6 +28,32 @@ async fn lists_histories_and_dry_runs_match_the_ledger(testnet: &mut Testnet) {
         histories_are_told,
         dry_runs_are_true,
     );
+}
+
+#[test]
+fn a_node_without_the_index_of_signers_says_so_and_agrees_with_the_others() {
+    let slot = Slot::take();
+    let spec = Spec { validators: 2, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        testnet.put("n1", "indexed", "1").await;
+        testnet.network.stop("n1").await.unwrap();
+        testnet.network.configure("n1", "[storage]\nindex_signers = false\ntree_threads = 2\n").unwrap();
+        testnet.network.start("n1").unwrap();
+        testnet.network.wait_ready(PATIENCE).await.unwrap();
+        // Two of these in a block are enough for the threads.
+        let large = |part| {
+            testnet.signed((0..128).map(|key| put(&format!("{part}/{key}"), &"v".repeat(20))).collect())
+        };
+        let (client, all) = (testnet.client("n1"), (0..16).map(large).collect::<Vec<_>>());
+        futures::future::join_all(all.iter().map(|tx| apply(&client, tx))).await;
+        testnet.same_chain(&testnet.names()).await;
+        let signer = account(testnet, 0);
+        assert_eq!(pages(&testnet.client("n0"), signer, 100).await.concat().len(), 17);
+        assert_eq!(client.transactions(None, None, 100, None).await.unwrap().items.len(), 17);
+        let error = client.transactions(Some(signer), None, 100, None).await.unwrap_err();
+        assert_eq!(error.rpc().map(RpcError::reason), Some("NOT_FOUND"));
+        assert!(error.to_string().contains("storage.index_signers"), "{error}");
+    });
 }
 
 fn account(testnet: &Testnet, place: usize) -> Account {

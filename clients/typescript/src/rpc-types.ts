@@ -2575,7 +2575,10 @@ export interface Methods {
     };
     result: TxStatusView;
   };
-  /** Lists finished transactions, newest first: all of them, or those that an account signed or was paid by. */
+  /**
+   * Lists finished transactions, newest first: all of them, or those that an account signed or was paid by. An
+   * account's list fails with NOT_FOUND at blocks that the node wrote without `storage.index_signers`.
+   */
   tx_list: {
     params: {
       /** The account, witan1... Default: all accounts. */

@@ -47,7 +47,8 @@ pub use pacemaker::Timer;
 pub use rules::Ballot;
 
 use crate::engine::{
-    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Verified, WriteAheadRules,
+    CommitNews, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Verified,
+    WriteAheadRules,
 };
 use crate::marks::Mark;
 use crate::planted::Planted;
@@ -113,6 +114,10 @@ impl Engine for Paxos {
 
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         message.blocks()
+    }
+
+    fn commit_news(message: &Message) -> CommitNews {
+        if let Message::Replication(message) = message { message.commit_news() } else { CommitNews::Absent }
     }
 
     fn step(&mut self, now: Tick, input: Input<Paxos>) -> Outputs<Paxos> {

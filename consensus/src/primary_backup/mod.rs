@@ -36,8 +36,8 @@ pub use faults::PlantedFault;
 pub use rules::Ballot;
 
 use crate::engine::{
-    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Suspicion, Tick, Verified,
-    WriteAheadRules,
+    CommitNews, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Suspicion, Tick,
+    Verified, WriteAheadRules,
 };
 use crate::marks::Mark;
 use crate::pacing::Countdown;
@@ -124,6 +124,10 @@ impl Engine for PrimaryBackup {
 
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         if let Message::Replication(message) = message { message.blocks() } else { Vec::new() }
+    }
+
+    fn commit_news(message: &Message) -> CommitNews {
+        if let Message::Replication(message) = message { message.commit_news() } else { CommitNews::Absent }
     }
 
     fn step(&mut self, _: Tick, input: Input<PrimaryBackup>) -> Outputs<PrimaryBackup> {

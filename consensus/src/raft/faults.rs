@@ -36,6 +36,8 @@ pub enum PlantedFault {
     QuorumUnchecked,
     /// A committed entry is handed out again with the next one.
     DecidedAgain,
+    /// A follower commits what it appends, as if the leader's copy were durable.
+    CommitOnAppend,
 }
 
 /// [`rules`], unless a fault is planted.
@@ -81,6 +83,11 @@ impl SafetyRules {
     /// How far a follower's log is the leader's, of a log that ends at `last`.
     pub(super) fn agreed(&self, verified: Height, last: Height) -> Height {
         if self.0.is(PlantedFault::CommitUnmatched) { last } else { verified.min(last) }
+    }
+
+    /// The commit height of a follower whose log is the leader's up to `agreed`.
+    pub(super) fn followed_commit(&self, leader_commit: Height, agreed: Height) -> Height {
+        if self.0.is(PlantedFault::CommitOnAppend) { agreed } else { leader_commit.min(agreed) }
     }
 
     pub(super) fn is_current(&self, answered: Term, term: Term) -> bool {

@@ -36,6 +36,8 @@ pub(super) struct Incoming {
     leader_commit: Height,
     /// Whether an answer is due to the leader.
     answer_due: bool,
+    /// The height in the answer to the leader's previous append, if that was answered.
+    answered: Option<Height>,
 }
 
 impl Incoming {
@@ -91,6 +93,9 @@ impl Raft {
         if !self.rules.matches(is_known) {
             return self.answer_conflict(from, prev.height);
         }
+        // The answer to a commit notice would repeat the last one. That may have been lost, so the next append gets one.
+        let is_notice = entries.is_empty() && commit > self.incoming.leader_commit;
+        let is_answered = self.incoming.answered.take().is_some_and(|height| height >= prev.height);
         let last = entries.last().map_or(prev.height, |block| block.header.height);
         for block in entries.into_iter().filter(|block| block.header.height > root.height) {
             self.receive(block);
@@ -98,7 +103,7 @@ impl Raft {
         let held = self.incoming.waiting.back().map_or(self.log.last().height, |top| top.point().height);
         self.incoming.verified = self.incoming.verified.max(last.min(held));
         self.incoming.leader_commit = self.incoming.leader_commit.max(commit);
-        self.incoming.answer_due = true;
+        self.incoming.answer_due = !(is_notice && is_answered);
     }
 
     /// Tells the leader where logs may agree: at the first entry of the term that stands where they differ, or at the last
@@ -155,11 +160,12 @@ impl Raft {
         }
         let agreed = self.incoming.verified.min(self.log.last().height);
         let committed = self.rules.agreed(self.incoming.verified, self.log.last().height);
-        self.commit = self.commit.max(self.incoming.leader_commit.min(committed));
+        self.commit = self.commit.max(self.rules.followed_commit(self.incoming.leader_commit, committed));
         if let Some(leader) =
             self.leader.filter(|leader| self.incoming.answer_due && *leader != self.setup.me)
         {
             let result = AppendResult::Matched(agreed);
+            self.incoming.answered = Some(agreed);
             self.say(leader, Message::Appended(Appended { term: self.term(), result }));
         }
         self.incoming.answer_due = false;

@@ -20,7 +20,7 @@
 //! ```text
 //! leader     Append     new entries and the commit height; the leader writes its own copy in parallel
 //! follower   Appended   sent once the entries are durable
-//! leader     Append     announces the new commit height, once a majority has an entry of this term on disk
+//! leader     Append     announces the new commit height, once a majority has an entry of this term on disk; unanswered
 //! ```
 //!
 //! Replication is pipelined. The leader keeps up to [`IN_FLIGHT`] uncommitted blocks, and up to [`MAX_APPENDS`]
@@ -101,7 +101,7 @@ pub use rules::{Ballot, End, Term};
 pub use state::Record;
 
 use crate::engine::{
-    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verified,
+    CommitNews, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verified,
 };
 use crate::marks::Mark;
 use crate::pacing::RateLimit;
@@ -192,6 +192,14 @@ impl Engine for Raft {
 
     fn blocks(message: &Message) -> Vec<&Arc<Block>> {
         message.blocks()
+    }
+
+    fn commit_news(message: &Message) -> CommitNews {
+        match message {
+            Message::Append(append) if append.entries.is_empty() => CommitNews::Notice,
+            Message::Append(_) => CommitNews::Included,
+            _ => CommitNews::Absent,
+        }
     }
 
     fn step(&mut self, now: Tick, input: Input<Raft>) -> Outputs<Raft> {

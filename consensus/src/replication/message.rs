@@ -1,7 +1,7 @@
 //! The messages and records of replication. Members trust each other and links are authenticated, so nothing is signed.
 
 use crate::chain::MAX_BLOCKS;
-use crate::engine::{Instance, Rejected};
+use crate::engine::{CommitNews, Instance, Rejected};
 use crate::verify::check_block;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
@@ -93,6 +93,14 @@ impl<B> Message<B> {
     /// The blocks that it carries.
     pub(crate) fn blocks(&self) -> Vec<&Arc<Block>> {
         if let Message::Accept(accept) = self { accept.blocks.iter().collect() } else { Vec::new() }
+    }
+
+    pub(crate) fn commit_news(&self) -> CommitNews {
+        match self {
+            Message::Chosen(..) => CommitNews::Notice,
+            Message::Accept(_) => CommitNews::Included,
+            _ => CommitNews::Absent,
+        }
     }
 
     /// Checks that its blocks form a chain of this instance.

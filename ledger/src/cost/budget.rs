@@ -112,8 +112,8 @@ impl<'a, S: Store> Budget<'a, S> {
             // A value no larger than a receipt changes no estimate by much, and most puts are that small.
             let is_small = matches!(op, Op::Put { value, .. } if value.len() <= RECEIPT_BYTES);
             let Some(key) = written_key(op).filter(|_| !is_small) else { continue };
-            let size = self.earlier.written.get(key).copied().unwrap_or_default();
-            self.earlier.written.insert(key.clone(), size.after(op));
+            let size = self.earlier.written.get_or_insert_with(key.clone(), Default::default);
+            *size = size.after(op);
         }
     }
 

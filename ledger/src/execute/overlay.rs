@@ -105,7 +105,12 @@ impl<'a> Overlay<'a> {
 
     /// A key's current entry, without keeping it loaded.
     pub(crate) fn peek(&self, key: &Key) -> Option<Entry> {
-        self.cells.get(key).map_or_else(|| self.view.entry(key), |cell| cell.entry.clone())
+        self.peek_over(key, None)
+    }
+
+    /// Like [`Overlay::peek`], given the key's entry before the block if the caller has it.
+    pub(crate) fn peek_over(&self, key: &Key, before: Option<Entry>) -> Option<Entry> {
+        self.cells.get(key).map_or_else(|| before.or_else(|| self.view.entry(key)), |cell| cell.entry.clone())
     }
 
     /// The keys that the block has changed so far, in ascending order.

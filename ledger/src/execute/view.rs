@@ -2,7 +2,7 @@
 
 use crate::model::slots::SlotSet;
 use crate::model::value::Entry;
-use std::ops::ControlFlow;
+use crate::store::ScanVisitor;
 use witan_types::{Hash, Key};
 use witan_wasm::CodeCache;
 
@@ -14,8 +14,8 @@ pub trait StateView {
 
 /// A block's access to the ledger, besides single entries.
 pub(crate) trait LedgerView: StateView {
-    /// Calls `visit` for every key from `from` on with the size of its entry, in ascending order, until it breaks.
-    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>);
+    /// Calls `visit` for every key from `from` on in ascending order, until it breaks.
+    fn scan(&self, from: &Key, visit: ScanVisitor<'_>);
     /// A hash of the entries in these slots.
     fn digest(&self, slots: &SlotSet) -> Hash;
     /// The latest expiry of an executed transaction. Nodes agree on it only if it has not passed.

@@ -6,7 +6,7 @@ use super::unflushed::Unflushed;
 use crate::execute::{LedgerView, StateView};
 use crate::model::slots::SlotSet;
 use crate::model::value::Entry;
-use crate::store::Store;
+use crate::store::{ScanVisitor, Store};
 use std::ops::ControlFlow;
 use witan_types::{Hash, Key};
 use witan_wasm::CodeCache;
@@ -26,23 +26,27 @@ impl<S: Store> StateView for Latest<'_, S> {
 }
 
 impl<S: Store> LedgerView for Latest<'_, S> {
-    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+    fn scan(&self, from: &Key, visit: ScanVisitor<'_>) {
         let mut newer = self.unflushed.changes_from(from).into_iter().peekable();
         let mut flow = ControlFlow::Continue(());
-        let mut merge = |stored: &Key, size: usize| {
+        let mut merge = |stored: &Key, size: usize, read: &dyn Fn() -> Option<Entry>| {
             let mut is_replaced = false;
             while let Some((key, entry)) = newer.next_if(|(key, _)| *key <= stored) {
                 is_replaced = key == stored;
-                entry.map_or(ControlFlow::Continue(()), |entry| visit(key, entry.size()))?;
+                entry.map_or(ControlFlow::Continue(()), |entry| {
+                    visit(key, entry.size(), &|| Some(entry.clone()))
+                })?;
             }
-            if is_replaced { ControlFlow::Continue(()) } else { visit(stored, size) }
+            if is_replaced { ControlFlow::Continue(()) } else { visit(stored, size, read) }
         };
-        self.store.visit_keys(from, &mut |key, size| {
-            flow = merge(key, size);
+        self.store.scan(from, &mut |key, size, read| {
+            flow = merge(key, size, read);
             flow
         });
         if flow.is_continue() {
-            newer.find(|(key, entry)| entry.is_some_and(|entry| visit(key, entry.size()).is_break()));
+            newer.find(|(key, entry)| {
+                entry.is_some_and(|entry| visit(key, entry.size(), &|| Some(entry.clone())).is_break())
+            });
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::model::slots::{SLOTS, SlotSet};
 use crate::tables::tenure::Tenure;
-use crate::tree::{Past, Place, SlotMarker, SlotProof, StateProof, Tree, Undo};
+use crate::tree::{Parallel, Past, Place, SlotMarker, SlotProof, StateProof, Tree, Undo};
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use witan_types::{Hash, Height, Key};
@@ -68,6 +68,14 @@ impl StateTrees {
         drop(kept);
         drop(outdated);
         root
+    }
+
+    pub(super) fn set_parallel(&self, parallel: Parallel) {
+        self.window.kept.write().unwrap_or_else(PoisonError::into_inner).tree.parallel = parallel;
+    }
+
+    pub(super) fn parallel(&self) -> Parallel {
+        self.window.read().tree.parallel.clone()
     }
 
     pub(super) fn set_tenure(&self, tenure: Option<&Arc<Tenure>>) {

@@ -10,7 +10,7 @@ const SPAN_MS: u64 = 4_096;
 
 /// The first half of an ID. A collision takes 2^64 attempts and costs only the signer's own second transaction. A second
 /// preimage is infeasible.
-type Half = [u8; 16];
+type Half = u128;
 
 /// IDs by expiry bucket and table. Callers supply a transaction's expiry, so the set stores nothing but IDs.
 #[derive(Clone, Debug, Default)]
@@ -81,7 +81,5 @@ fn table(id: &TxId) -> u8 {
 }
 
 fn half(id: &TxId) -> Half {
-    let mut half = Half::default();
-    half.iter_mut().zip(id.0.0).for_each(|(to, from)| *to = from);
-    half
+    id.0.0.first_chunk().copied().map_or(0, Half::from_le_bytes)
 }

@@ -37,7 +37,7 @@ struct Filling<'a, 'b, S> {
 
 impl<S: Store> Filling<'_, '_, S> {
     fn offer(&mut self, arrival: u64) -> Option<usize> {
-        let Waiting { known, cost: stored, .. } = self.mempool.by_arrival.get(&arrival)?;
+        let Waiting { known, cost: stored, .. } = &**self.mempool.by_arrival.get(&arrival)?;
         let signer = known.transaction.signer;
         if self.taken.len() + 1 >= MAX_BATCH_TRANSACTIONS || self.closed.contains(&signer) {
             return None;
@@ -100,7 +100,7 @@ impl Mempool {
             if !wanted.expensive && waiting.cost.is_expensive() {
                 held.insert(*signer, ());
             } else if !held.contains(signer) {
-                candidates.push((*arrival, waiting));
+                candidates.push((*arrival, &**waiting));
             }
         }
         candidates

@@ -108,17 +108,15 @@ impl Shares {
     /// Counts a transaction, and returns its signer's share. A new signer or lane joins the end of its rotation.
     pub(super) fn add(&mut self, signer: Account, origin: Origin, cost: Cost) -> SignerShare {
         let turn = self.take_turn();
-        let mut share =
-            self.signers.get(&signer).copied().unwrap_or(SignerShare { turn, ..Default::default() });
+        let share = self.signers.get_or_insert_with(signer, || SignerShare { turn, ..Default::default() });
         share.count += 1;
         if cost.is_expensive() {
             share.expensive += 1;
             self.expensive_bytes += cost.receipt;
         }
-        self.signers.insert(signer, share);
         let lane = self.lanes.entry((cost.class(), origin)).or_insert(LaneShare { count: 0, bytes: 0, turn });
         (lane.count, lane.bytes) = (lane.count + 1, lane.bytes + cost.bytes);
-        share
+        *share
     }
 
     /// Counts a transaction out. Its signer and lane move to the end of their rotations.

@@ -1,6 +1,7 @@
 mod oracle;
 mod paging;
 mod window;
+mod workers;
 
 use super::hashing::*;
 use super::*;

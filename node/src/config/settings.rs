@@ -211,6 +211,11 @@ settings! {
         /// The number of keys of each group's state tree to keep in memory, at about 115 bytes each. The rest
         /// are on disk.
         resident_keys: u32 = witan_storage::DEFAULT_RESIDENT_KEYS;
+        /// The number of threads that update the state trees of large blocks, at most 16. With fewer than 2, the event loop
+        /// does that itself. "auto" is half the cores.
+        tree_threads: Automatic<u32> = Automatic(None);
+        /// Whether to index transactions by their signers. Only `tx_list` with an account, as in the explorer, needs that.
+        index_signers: bool = true;
         /// The node stops when free disk space falls below this many bytes, before a write can be lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
         /// The node refuses new writes when free disk space falls below this many bytes; 0 never does. "auto" is

@@ -5,6 +5,7 @@
 
 use crate::ingress::batch_queue::{BatchQueue, Capacity, Lane, Producer};
 use crate::ingress::inbound::PeerVerifier;
+use crate::ingress::signatures::Signatures;
 use crate::os::priority::{self, lower_priority};
 use crate::os::shortage::CpuPressure;
 use crate::runtime::Command;
@@ -12,6 +13,7 @@ use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, TrySendError};
 use std::time::Duration;
 use std::{io, thread};
 use tokio::sync::Semaphore;
@@ -30,6 +32,8 @@ const MAX_UNANSWERED: u16 = 32_768;
 const MIN_SHARE: usize = 64;
 /// The maximum depth to which a batch with invalid signatures is bisected.
 const HALVINGS: u32 = 3;
+/// The largest transaction that an RPC task verifies itself.
+const MAX_LONE_BYTES: usize = 4_096;
 /// The approximate size of a simple transaction.
 const SMALL_TRANSACTION_BYTES: usize = 256;
 
@@ -54,6 +58,8 @@ pub(crate) struct ClientVerifier {
     chain: ChainId,
     lists: Producer<Load>,
     room: Arc<Semaphore>,
+    signatures: Arc<Signatures>,
+    commands: SyncSender<Command>,
 }
 
 impl ClientVerifier {
@@ -72,7 +78,23 @@ impl ClientVerifier {
         let count = u16::try_from(transactions.len()).unwrap_or(u16::MAX).clamp(1, MAX_UNANSWERED);
         let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
         let (submission, submitted) = Submission::new(transactions, Some(room));
-        self.lists.offer(Load::List(submission.with_origin(origin))).then_some(submitted)
+        let mut submission = submission.with_origin(origin);
+        if self.is_lone(&submission) {
+            submission = drop_invalid(self.signatures.as_ref(), submission);
+            match self.commands.try_send(Command::Submit(vec![submission])) {
+                // Only a verifier thread may wait for room.
+                Err(TrySendError::Full(Command::Submit(mut lists))) => submission = lists.pop()?,
+                sent => return sent.ok().map(|()| submitted),
+            }
+        }
+        self.lists.offer(Load::List(submission)).then_some(submitted)
+    }
+
+    /// Whether it is the only unanswered transaction, and small. Verifying it here then takes less time than waking a
+    /// verifier.
+    fn is_lone(&self, submission: &Submission) -> bool {
+        matches!(submission.transactions.as_slice(), [Ok((_, tx))] if tx.size() <= MAX_LONE_BYTES)
+            && self.room.available_permits() + 1 == usize::from(MAX_UNANSWERED)
     }
 }
 
@@ -99,7 +121,9 @@ pub(crate) fn start(
             }
         })?;
     }
-    Ok((frames, ClientVerifier { chain, lists, room: Arc::new(Semaphore::new(MAX_UNANSWERED.into())) }))
+    let room = Arc::new(Semaphore::new(MAX_UNANSWERED.into()));
+    let (signatures, commands) = (Arc::clone(&peer_verifier.signatures), peer_verifier.commands.clone());
+    Ok((frames, ClientVerifier { chain, lists, room, signatures, commands }))
 }
 
 impl Load {

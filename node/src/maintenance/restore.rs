@@ -9,6 +9,8 @@ use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom};
 use std::os::fd::AsFd as _;
 use std::path::Path;
+use std::sync::mpsc::sync_channel;
+use std::thread;
 use witan_ledger::Directory;
 use witan_ledger::snapshot::{Head, Part, Rules, SnapshotError, SnapshotVerifier};
 use witan_replica::founding_of;
@@ -18,6 +20,8 @@ use witan_types::{Genesis, GroupId, Height, Scheme};
 
 /// The most bytes that are read after the end of a snapshot, since a pipe may never end.
 const MAX_TRAILING_BYTES: u64 = 1024 * 1024;
+/// The verified parts that wait for a visitor: about as many as an export encodes into one file.
+const READ_AHEAD_PARTS: usize = 32;
 
 /// The verified parts of one group in a file.
 #[derive(Debug)]
@@ -193,13 +197,28 @@ pub fn visit_snapshot<E: From<NodeError>>(
     genesis: &Genesis,
     visit: &mut dyn FnMut(GroupId, Part) -> Result<(), E>,
 ) -> Result<SnapshotReport, E> {
-    read(begin(open_snapshot(path)?, path, genesis)?, path, genesis, |parts| {
-        let group = parts.rules.group();
-        visit(group, Part::Head(Box::new(parts.head.clone())))?;
-        while let Some(part) = parts.next()? {
-            visit(group, part)?;
-        }
-        Ok(())
+    let input = begin(open_snapshot(path)?, path, genesis)?;
+    // The next part is verified while the caller works on this one.
+    let (sender, verified) = sync_channel(READ_AHEAD_PARTS);
+    let verify = move || {
+        read(input, path, genesis, |parts| {
+            let group = parts.rules.group();
+            let send =
+                |part| sender.send((group, part)).map_err(|_| rejected(path, "its reader has stopped"));
+            send(Part::Head(Box::new(parts.head.clone())))?;
+            while let Some(part) = parts.next()? {
+                send(part)?;
+            }
+            Ok::<(), NodeError>(())
+        })
+    };
+    thread::scope(|scope| {
+        let verifier = thread::Builder::new()
+            .name("verify".into())
+            .spawn_scoped(scope, verify)
+            .map_err(NodeError::Thread)?;
+        verified.into_iter().try_for_each(|(group, part)| visit(group, part))?;
+        Ok(verifier.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?)
     })
 }
 

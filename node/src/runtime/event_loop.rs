@@ -23,6 +23,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use witan_consensus::engine::Tick;
+use witan_ledger::Workers;
 use witan_ledger::reads::Cut;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::event::LowSpace;
@@ -82,6 +83,7 @@ pub(crate) struct EventLoop {
     readers: BTreeMap<u64, oneshot::Sender<Result<Cut, NoCut>>>,
     /// Absent in tests of the loop alone.
     signatures: Option<SharedSignatures>,
+    workers: Option<Arc<dyn Workers>>,
 }
 
 impl EventLoop {
@@ -115,6 +117,7 @@ impl EventLoop {
             low_space: LowSpace::default(),
             readers: BTreeMap::new(),
             signatures: None,
+            workers: None,
         }
     }
 
@@ -132,6 +135,10 @@ impl EventLoop {
 
     pub(crate) fn caching(self, signatures: SharedSignatures) -> EventLoop {
         EventLoop { signatures: Some(signatures), ..self }
+    }
+
+    pub(crate) fn hashing_on(self, workers: Option<Arc<dyn Workers>>) -> EventLoop {
+        EventLoop { workers, ..self }
     }
 
     pub(crate) fn observed_by(self, observer: Option<BlockObserver>) -> EventLoop {
@@ -160,6 +167,9 @@ impl EventLoop {
         self.host.add_group(self.now(), id, group, effects);
         if let Some(signatures) = self.signatures.clone() {
             self.host.step(self.now(), id, Event::Signatures(signatures));
+        }
+        if let Some(workers) = self.workers.clone() {
+            self.host.step(self.now(), id, Event::Workers(workers));
         }
     }
 

@@ -105,14 +105,13 @@ impl Writers {
     pub(crate) fn start(
         storage: &Storage,
         home: PathBuf,
-        groups: impl Iterator<Item = GroupId>,
+        stores: BTreeMap<GroupId, LedgerStore>,
         min_free_bytes: u64,
         disk: &Arc<DiskWatch>,
         done: &SyncSender<Command>,
     ) -> io::Result<Writers> {
         let (log, log_jobs) = channel();
         let (ledger, ledger_jobs) = channel();
-        let stores = groups.map(|group| (group, storage.ledger(group))).collect();
         let recorded = Recorded::default();
         let log_writer = LogWriter {
             storage: storage.clone(),

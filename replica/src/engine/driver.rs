@@ -2,10 +2,10 @@
 
 use crate::event::{Class, Outgoing, Recipient, Truncation};
 use crate::message::Message;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 use std::time::Duration;
-use witan_consensus::engine::{Engine, Input, Outputs, Seq, Tick, To};
+use witan_consensus::engine::{CommitNews, Engine, Input, Outputs, Seq, Tick, To};
 use witan_types::{Height, NodeId, Wire};
 
 /// Maximum size of the buffered messages. Further ones are dropped, which the engine treats as ordinary
@@ -22,6 +22,8 @@ pub(crate) struct Driver<E: Engine> {
     durable: Seq,
     /// Messages that depend on no record and can be sent immediately.
     immediate: Vec<Outgoing>,
+    /// The commit notice for each member that no later message has superseded. They depend on no record either.
+    notices: BTreeMap<NodeId, Outgoing>,
     /// FIFO queue of buffered messages, each with the record that it waits for.
     held: VecDeque<(Seq, Outgoing)>,
     held_bytes: usize,
@@ -42,6 +44,7 @@ impl<E: Engine> Driver<E> {
             recorded: durable,
             durable,
             immediate: Vec::new(),
+            notices: BTreeMap::new(),
             held: VecDeque::new(),
             held_bytes: 0,
             nodes,
@@ -95,10 +98,20 @@ impl<E: Engine> Driver<E> {
             assert!(*seq > self.recorded, "records must ascend");
             self.recorded = *seq;
         }
-        let immediate = mem::take(&mut outputs.at_once).into_iter();
-        let immediate: Vec<Outgoing> =
-            immediate.filter_map(|(to, message)| self.outgoing(to, &message)).collect();
-        self.immediate.extend(immediate);
+        for (to, message) in mem::take(&mut outputs.at_once) {
+            let Some(outgoing) = self.outgoing(to, &message) else { continue };
+            match (outgoing.to, E::commit_news(&message)) {
+                (Recipient::Node(node), CommitNews::Notice) if !outputs.decided.is_empty() => {
+                    self.notices.insert(node, outgoing);
+                }
+                // Without a decision, a message in the form of a notice is a heartbeat or a probe.
+                (Recipient::Node(node), CommitNews::Notice | CommitNews::Included) => {
+                    self.notices.remove(&node);
+                    self.immediate.push(outgoing);
+                }
+                _ => self.immediate.push(outgoing),
+            }
+        }
         for (to, message) in mem::take(&mut outputs.send) {
             let Some(outgoing) = self.outgoing(to, &message) else { continue };
             let bytes = outgoing.bytes.len();
@@ -129,6 +142,15 @@ impl<E: Engine> Driver<E> {
             released.push(message);
         }
         released
+    }
+
+    pub(crate) fn has_notices(&self) -> bool {
+        !self.notices.is_empty()
+    }
+
+    /// Takes the commit notices of the members for which they are due.
+    pub(crate) fn take_notices(&mut self, is_due: &dyn Fn(&NodeId) -> bool) -> Vec<Outgoing> {
+        self.notices.extract_if(.., |member, _| is_due(member)).map(|(_, notice)| notice).collect()
     }
 
     /// Whether any message is waiting for its records.

@@ -47,6 +47,8 @@ pub(crate) struct EngineOutputs {
     pub(crate) want: Option<Turn>,
     pub(crate) validate: Vec<Arc<Block>>,
     pub(crate) decided: Vec<Arc<Block>>,
+    /// Whether this member has decided them as the leader, and the driver holds its commit notices.
+    pub(crate) has_new_notices: bool,
     pub(crate) behind: Option<Height>,
     pub(crate) accuse: Vec<Evidence>,
 }
@@ -59,6 +61,7 @@ pub(crate) trait AnyEngine: Send + Debug {
     fn suspicion(&self) -> Option<Suspicion>;
     fn next_timeout(&self, now: Tick) -> Option<Duration>;
     fn released(&mut self) -> Vec<Outgoing>;
+    fn take_notices(&mut self, is_due: &dyn Fn(&NodeId) -> bool) -> Vec<Outgoing>;
     fn holds_back(&self) -> bool;
     fn pending_changed(&mut self, pending: bool) -> bool;
     fn collectors_changed(&mut self, collectors: SignerSet) -> bool;
@@ -204,7 +207,19 @@ impl<E: Engine> Adapter<E> {
             |timer: &E::Timer| Timer::Engine([timer.encode().as_slice(), &self.timer_suffix].concat());
         let timers = outputs.timers.iter().map(|(timer, after)| (encode(timer), *after)).collect();
         let Outputs { want, validate, decided, behind, accuse, .. } = outputs;
-        EngineOutputs { persist, recorded, truncate, timers, want, validate, decided, behind, accuse }
+        let has_new_notices = !decided.is_empty() && self.driver.has_notices();
+        EngineOutputs {
+            persist,
+            recorded,
+            truncate,
+            timers,
+            want,
+            validate,
+            decided,
+            has_new_notices,
+            behind,
+            accuse,
+        }
     }
 }
 
@@ -233,6 +248,10 @@ impl<E: Engine + Send> AnyEngine for Adapter<E> {
 
     fn released(&mut self) -> Vec<Outgoing> {
         self.driver.released()
+    }
+
+    fn take_notices(&mut self, is_due: &dyn Fn(&NodeId) -> bool) -> Vec<Outgoing> {
+        self.driver.take_notices(is_due)
     }
 
     fn holds_back(&self) -> bool {

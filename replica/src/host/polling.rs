@@ -2,7 +2,7 @@
 
 use super::reads::{self, NoCut, Progress, Replicas, Subject, Surroundings};
 use super::{Action, Host, Request};
-use crate::event::{Class, Now, Timer};
+use crate::event::{Class, Event, Now, Timer};
 use crate::message::Message;
 use crate::replica::Group;
 use std::borrow::Cow;
@@ -55,9 +55,13 @@ impl<R> Host<R> {
         id
     }
 
-    /// The answer to a poll, or `None` for any other message.
-    pub(super) fn answer_poll(&self, message: &Message) -> Option<Message> {
+    /// The answer to a poll, or `None` for any other message. The reader needs the blocks up to the marks next.
+    pub(super) fn answer_poll(&mut self, now: Now, from: NodeId, message: &Message) -> Option<Message> {
         let Message::Poll { nonce, groups } = message else { return None };
+        let delaying = self.groups().filter(|(id, group)| groups.contains(id) && group.may_delay_news());
+        for id in delaying.map(|(id, _)| id).collect::<Vec<GroupId>>() {
+            self.step(now, id, Event::Awaited(from));
+        }
         Some(reads::answer(*nonce, groups, &inspect(&self.groups)))
     }
 
@@ -72,7 +76,7 @@ impl<R> Host<R> {
             if self.reads.on_marks(from, *nonce, marks) {
                 self.advance_reads(now);
             }
-        } else if let Some(answer) = self.answer_poll(message) {
+        } else if let Some(answer) = self.answer_poll(now, from, message) {
             self.actions.push((id, Action::Send(vec![from], Class::Consensus, answer.bytes())));
         } else {
             return false;

@@ -70,7 +70,7 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn stop_voting(&mut self) {
         self.cx.members.stop_signing();
-        (self.cx.has_engine, self.screening) = Default::default();
+        (self.cx.has_engine, self.screening, self.lazy) = Default::default();
     }
 
     pub(crate) fn is_halted(&self) -> bool {
@@ -176,7 +176,7 @@ impl<S: Store> Pipeline<S> {
         self.cx.peers.sync_with(&mut self.cx.members);
         self.set_directory(Arc::clone(&self.cx.directory));
         (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
-        (self.validator, self.batch_fetcher, self.logged, self.collection) = Default::default();
+        (self.validator, self.batch_fetcher, self.logged, self.collection, self.lazy) = Default::default();
         self.batches.on_epoch(&self.cx, step, &mut self.pool);
         self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
         for node in self.cx.peers.connected().collect::<Vec<_>>() {

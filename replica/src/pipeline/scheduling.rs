@@ -5,11 +5,16 @@ use crate::context::Step;
 use crate::event::{Now, Round, Schedule, Timer};
 use crate::pool::Contenders;
 use crate::verify::SharedSignatures;
-use witan_ledger::Store;
+use std::sync::Arc;
+use witan_ledger::{Store, Workers};
 
 impl<S: Store> Pipeline<S> {
     pub(crate) fn set_signatures(&mut self, cache: SharedSignatures) {
         self.cx.signatures = Some(cache);
+    }
+
+    pub(crate) fn set_workers(&mut self, workers: Arc<dyn Workers>) {
+        self.cx.ledger.set_workers(workers);
     }
 
     pub(crate) fn set_round(&mut self, round: Round) {

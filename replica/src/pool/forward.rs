@@ -7,11 +7,10 @@ use crate::event::{Admission, Class, Now, Recipient};
 use crate::membership::Membership;
 use crate::message::{Message, chunks};
 use crate::retry::backed_off;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_ledger::Mempool;
-use witan_types::{IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
+use witan_types::{IdentifiedTransaction, Lookup, NodeId, TxId, ValidatorIndex};
 
 /// A transaction accepted here is retransmitted if it is not executed after this long, and then less often.
 const RETRANSMIT_AFTER: Duration = Duration::from_secs(3);
@@ -23,9 +22,9 @@ const HANDOVER_BYTES: usize = 4 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub(super) struct Forwarder {
     /// The last send time of each transaction that this node is responsible for.
-    sent: BTreeMap<TxId, Tick>,
+    sent: Lookup<TxId, Tick>,
     /// The number of retransmissions of each of them that has had any.
-    retransmissions: BTreeMap<TxId, u32>,
+    retransmissions: Lookup<TxId, u32>,
     /// The latest term and its leader. Used only in crash-fault groups.
     leader: (u64, Option<ValidatorIndex>),
     /// A non-member's round-robin cursor over the validators.
@@ -38,13 +37,15 @@ impl Forwarder {
     pub(super) fn adopt(&mut self, now: Now, id: TxId, offer: &Offer) {
         match offer {
             Offer::Added => drop(self.sent.insert(id, now.tick)),
-            Offer::Skipped(Admission::Pending) => drop(self.sent.entry(id).or_insert(now.tick)),
+            Offer::Skipped(Admission::Pending) => {
+                self.sent.get_or_insert_with(id, || now.tick);
+            }
             Offer::Skipped(_) => {}
         }
     }
 
     pub(super) fn is_responsible(&self, id: &TxId) -> bool {
-        self.sent.contains_key(id)
+        self.sent.contains(id)
     }
 
     pub(super) fn forget(&mut self, id: &TxId) {
@@ -94,7 +95,7 @@ impl Forwarder {
     pub(super) fn send_all<S>(&mut self, cx: &Context<S>, step: &mut Step, to: Recipient, mempool: &Mempool) {
         let pending: Vec<IdentifiedTransaction> = mempool.since(0).map(|(_, tx)| tx.clone()).collect();
         for tx in &pending {
-            self.sent.entry(tx.id()).and_modify(|sent| *sent = step.now.tick);
+            self.sent.get_mut(&tx.id()).into_iter().for_each(|sent| *sent = step.now.tick);
         }
         self.send(cx, step, Some(to), pending);
     }
@@ -103,7 +104,7 @@ impl Forwarder {
     pub(super) fn on_epoch<S>(&mut self, cx: &Context<S>, step: &mut Step, mempool: &Mempool) {
         self.leader = (0, None);
         let mut bytes = 0;
-        let own = mempool.since(0).map(|(_, tx)| tx).filter(|tx| self.sent.contains_key(&tx.id()));
+        let own = mempool.since(0).map(|(_, tx)| tx).filter(|tx| self.sent.contains(&tx.id()));
         let list = own.take_while(|tx| {
             bytes += tx.size();
             bytes <= HANDOVER_BYTES
@@ -129,8 +130,10 @@ impl Forwarder {
         let now = step.now.tick;
         let delay =
             |id: &TxId| backed_off(RETRANSMIT_AFTER, self.retransmissions.get(id).copied().unwrap_or(0));
-        let due = self.sent.iter().filter(|(id, sent)| now.0.saturating_sub(sent.0) >= delay(id));
-        let due: BTreeSet<(Tick, TxId)> = due.map(|(id, sent)| (*sent, *id)).collect();
+        let own = mempool.iter().filter_map(|tx| Some((*self.sent.get(&tx.id())?, tx.id())));
+        let mut due: Vec<(Tick, TxId)> =
+            own.filter(|(sent, id)| now.0.saturating_sub(sent.0) >= delay(id)).collect();
+        due.sort_unstable();
         let (mut list, mut bytes) = (Vec::new(), 0);
         for (_, id) in due {
             let Some(tx) = mempool.get(&id).filter(|_| !mempool.is_batched(&id)) else { continue };
@@ -139,7 +142,7 @@ impl Forwarder {
                 break;
             }
             self.sent.insert(id, now);
-            *self.retransmissions.entry(id).or_default() += 1;
+            *self.retransmissions.get_or_insert_with(id, || 0) += 1;
             list.push(tx.clone());
         }
         self.send(cx, step, Some(Recipient::Validators), list);

@@ -75,7 +75,7 @@ impl Hosts {
         Hosts::of(genesis, mutant)
     }
 
-    fn of(genesis: Genesis, mutant: Option<PlantedFault>) -> Hosts {
+    pub(crate) fn of(genesis: Genesis, mutant: Option<PlantedFault>) -> Hosts {
         let machines = (0..5).map(|_| Machine::default()).collect();
         let mut hosts = Hosts {
             genesis,

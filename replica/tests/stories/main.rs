@@ -18,6 +18,7 @@ mod fairness;
 mod heartbeats;
 mod hosts;
 mod intake;
+mod lazy;
 mod leaders;
 mod low_space;
 mod outdated_logs;

@@ -37,20 +37,21 @@ impl LedgerStore {
         let mut shares_values = false;
         let (state, history) = (self.instance.family(STATE), self.instance.family(HISTORY));
         let (mut items, mut item) = (self.items(CHANGES, height), Vec::new());
+        let mut buffer = keys::Buffer::default();
         for (key, entry) in changes {
             item.clear();
             encode_onto(key, &mut item);
             let before_held = item.len();
             // An option is encoded as what is held: a byte that says whether there is an entry, and the entry.
             encode_onto(entry, &mut item);
-            let state_key = keys::state(self.group, key);
+            let state_key = buffer.state(self.group, key);
             let encoded = item.get(before_held.saturating_add(1)..).unwrap_or_default();
             let (size, is_shared) =
                 (encoded.len(), !key.is_reserved() && shared_bytes(entry.as_ref()).is_some());
             match entry {
                 Some(_) if is_shared => shares_values = true,
-                Some(_) => batch.put_cf(state, &state_key, encoded),
-                None => batch.delete_cf(state, &state_key),
+                Some(_) => batch.put_cf(state, state_key, encoded),
+                None => batch.delete_cf(state, state_key),
             }
             if !key.is_reserved() {
                 if let Some(longer) = entry.as_ref().and_then(|entry| self.what_came(key, entry)) {
@@ -58,10 +59,10 @@ impl LedgerStore {
                     encode_onto(&Held::Longer(longer), &mut item);
                 }
                 let place = items.push(batch, &item).encode();
-                batch.put_cf(history, keys::history(self.group, key, height), place);
                 if is_shared {
                     batch.put_cf(state, state_key, EntryReference { height, place, size }.encode());
                 }
+                batch.put_cf(history, buffer.history(self.group, key, height), place);
             }
         }
         items.finish(batch);
@@ -136,15 +137,15 @@ impl LedgerSnapshot<'_> {
         })
     }
 
-    /// Calls `visit` with each key that a block changed and the stored size of the change, without decoding the value.
+    /// Calls `visit` with each key that a block changed and the encoding of what it [held](Held).
     pub(super) fn visit_changed_keys(
         &self,
         height: Height,
-        mut visit: impl FnMut(Key, usize),
+        mut visit: impl FnMut(Key, &[u8]),
     ) -> Result<(), StorageError> {
         self.visit_items(CHANGES, height, |mut item| {
-            let bytes = item.len();
-            visit(Key::deserialize(&mut item).map_err(|_| self.store.instance.malformed("change"))?, bytes);
+            let key = Key::deserialize(&mut item).map_err(|_| self.store.instance.malformed("change"))?;
+            visit(key, item);
             Ok(ControlFlow::Continue(()))
         })
     }

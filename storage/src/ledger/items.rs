@@ -1,7 +1,8 @@
 //! The many small things of a block, such as receipts: in the order of their blocks, several to a compressed record, so that writing one
 //! costs little and reading one reads no whole block. What is found by a key is found there by its place alone.
 
-use super::{LedgerSnapshot, LedgerStore, compress};
+use super::compression::Compressor;
+use super::{LedgerSnapshot, LedgerStore};
 use crate::error::StorageError;
 use crate::keys;
 use rocksdb::{ColumnFamily, WriteBatch};
@@ -9,7 +10,7 @@ use std::ops::ControlFlow;
 use witan_types::{GroupId, Height};
 
 /// A record takes no more items once it has this many bytes: an item is read with little else, however large others are.
-const RECORD_BYTES: usize = 2 * 1024;
+const RECORD_BYTES: usize = 4 * 1024;
 const LENGTH_BYTES: usize = size_of::<u32>();
 
 /// Where an item stands in its block: which item the record starts with, and how many of the record come before it.
@@ -45,6 +46,7 @@ pub(super) struct Items<'a> {
     height: Height,
     next: Place,
     record: Vec<u8>,
+    compressor: Compressor,
 }
 
 impl Items<'_> {
@@ -66,7 +68,7 @@ impl Items<'_> {
     pub(super) fn finish(&mut self, batch: &mut WriteBatch) {
         if !self.record.is_empty() {
             let key = keys::item(self.group, self.height, self.next.first);
-            batch.put_cf(self.family, key, compress(&self.record));
+            batch.put_cf(self.family, key, self.compressor.compress(&self.record));
             self.record.clear();
         }
         self.next = Place { first: self.next.index(), nth: 0 };
@@ -91,7 +93,14 @@ impl LedgerStore {
     pub(super) fn items(&self, family: &str, height: Height) -> Items<'_> {
         let (family, group) = (self.instance.family(family), self.group);
         let record = Vec::with_capacity(RECORD_BYTES);
-        Items { family, group, height, next: Place { first: 0, nth: 0 }, record }
+        Items {
+            family,
+            group,
+            height,
+            next: Place { first: 0, nth: 0 },
+            record,
+            compressor: Compressor::default(),
+        }
     }
 }
 

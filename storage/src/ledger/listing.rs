@@ -3,9 +3,10 @@
 
 use super::items::{Place, items_in};
 use super::receipts::StoredReceipt;
-use super::{ACCOUNTS, HEADERS, LedgerSnapshot, LedgerStore, RECEIPTS};
+use super::{ACCOUNTS, HEADERS, LedgerSnapshot, LedgerStore, RECEIPTS, UNINDEXED};
 use crate::error::StorageError;
 use crate::keys;
+use std::ops::ControlFlow;
 use witan_ledger::{AbortReason, FailureReason, TransactionOutcome};
 use witan_types::{Account, Header, Height, TxId};
 
@@ -93,6 +94,12 @@ impl LedgerStore {
         limit: usize,
     ) -> Vec<ListedTransaction> {
         self.or_report(self.snapshot().read_transactions(account, from, limit))
+    }
+
+    /// The newest retained block whose transactions are not indexed by their signers. From there on down,
+    /// [`LedgerStore::transactions`] lacks those that an account has signed.
+    pub fn unindexed(&self) -> Option<Height> {
+        self.or_report(self.read_height(UNINDEXED)).filter(|height| *height >= self.oldest_changes())
     }
 
     /// The transactions that ended in the block at a height and that an account signed or is paid by, in the order of their
@@ -198,14 +205,24 @@ impl LedgerSnapshot<'_> {
         account: &Account,
         height: Height,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
+        if height < self.read_floor()? {
+            return Ok(Vec::new());
+        }
         let places = self.get(ACCOUNTS, &keys::listed(self.store.group, account, height))?;
-        let floor = self.read_floor()?;
-        let places = places
-            .filter(|_| height >= floor)
-            .map(|places| self.store.decode_places(&places))
-            .transpose()?
-            .unwrap_or_default();
-        places.into_iter().map(|place| self.read_listed(account, height, place)).collect()
+        let places = places.map(|places| self.store.decode_places(&places)).transpose()?.unwrap_or_default();
+        if self.read_height(UNINDEXED)? < Some(height) {
+            return places.into_iter().map(|place| self.read_listed(account, height, place)).collect();
+        }
+        let (mut found, mut indexes) = (Vec::new(), 0..);
+        self.visit_items(RECEIPTS, height, |item| {
+            let at = ListPlace { height, place: indexes.next().unwrap_or(u32::MAX) };
+            let is_listed = places.binary_search_by_key(&at.place, |place| place.index()).is_ok();
+            if is_listed || item.starts_with(&account.0.0) {
+                found.push(self.store.listed(item, Some(account), at)?);
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(found)
     }
 
     fn read_listed(

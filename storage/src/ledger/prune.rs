@@ -3,6 +3,7 @@
 //! The history index points into each block's changes, even for a key's latest value. Before those changes are
 //! deleted, the value that each key had at the floor is therefore copied into the index.
 
+use super::list_deltas::Held;
 use super::{
     BLOCKS, CHANGES, FLOOR, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, PINNED,
     RECEIPTS, SEALED_TIP, SEALS,
@@ -10,8 +11,8 @@ use super::{
 use crate::error::StorageError;
 use crate::formats::PRUNED_LEDGER;
 use crate::keys;
-use rocksdb::WriteBatch;
-use std::collections::BTreeSet;
+use rocksdb::{DBRawIterator, WriteBatch};
+use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::snapshot::{STATE_WINDOW, pinned_by};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
@@ -42,8 +43,11 @@ impl LedgerStore {
         }
         let (floor, changed) = snapshot.changed_keys(old, target)?;
         let mut batch = WriteBatch::new();
-        for key in &changed {
-            snapshot.collapse_history(&mut batch, key, floor)?;
+        // Creating an iterator costs more than all else for a key.
+        let mut versions = snapshot
+            .iterate(HISTORY, changed.keys().next_back().map(|last| keys::history_end(self.group, last)));
+        for (key, held) in &changed {
+            snapshot.collapse_history(&mut batch, &mut versions, (key, held), floor)?;
         }
         let (start, end) = (keys::at_height(self.group, oldest), keys::at_height(self.group, floor));
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
@@ -84,16 +88,21 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Chooses the floor of the next step, and returns it with the keys that the blocks below it changed.
-    fn changed_keys(&self, old: Height, target: Height) -> Result<(Height, BTreeSet<Key>), StorageError> {
-        let (mut floor, mut changed, mut changes, mut bytes) = (old, BTreeSet::new(), 0, 0);
+    /// Chooses the floor of the next step, and returns it with the keys that the blocks below it changed, each with the
+    /// encoding of what it held last.
+    fn changed_keys(
+        &self,
+        old: Height,
+        target: Height,
+    ) -> Result<(Height, BTreeMap<Key, Vec<u8>>), StorageError> {
+        let (mut floor, mut changed, mut changes, mut bytes) = (old, BTreeMap::new(), 0, 0);
         while floor < target.min(old.saturating_add(STEP_BLOCKS))
             && changes < STEP_CHANGES
             && bytes < STEP_BYTES
         {
-            self.visit_changed_keys(floor, |key, size| {
-                (changes, bytes) = (changes + 1, bytes + size);
-                changed.insert(key);
+            self.visit_changed_keys(floor, |key, held| {
+                (changes, bytes) = (changes + 1, bytes + key.0.len() + held.len());
+                changed.insert(key, held.to_vec());
             })?;
             floor += 1;
         }
@@ -101,13 +110,23 @@ impl LedgerSnapshot<'_> {
     }
 
     /// Replaces a key's versions below `floor` with the latest of them, stored whole, or with none if it is a deletion.
-    fn collapse_history(&self, batch: &mut WriteBatch, key: &Key, floor: Height) -> Result<(), StorageError> {
-        let (group, history) = (self.store.group, self.store.instance.family(HISTORY));
-        let mut iterator = self.iterate(HISTORY, Some(keys::history_end(group, key)));
-        iterator.seek(keys::history(group, key, floor.saturating_sub(1)));
-        let mut is_latest = true;
-        while let Some((version, value)) = iterator.item() {
-            let entry = if is_latest { self.read_version(version, value)?.1 } else { None };
+    fn collapse_history(
+        &self,
+        batch: &mut WriteBatch,
+        versions: &mut DBRawIterator<'_>,
+        (key, held): (&Key, &[u8]),
+        floor: Height,
+    ) -> Result<(), StorageError> {
+        let (instance, group) = (&self.store.instance, self.store.group);
+        let (history, end) = (instance.family(HISTORY), keys::history_end(group, key));
+        versions.seek(keys::history(group, key, floor.saturating_sub(1)));
+        let mut held = Some(borsh::from_slice::<Held>(held).map_err(|_| instance.malformed("change"))?);
+        while let Some((version, value)) = versions.item().filter(|(version, _)| *version < end.as_slice()) {
+            let entry = match held.take() {
+                Some(Held::Whole(entry)) => Some(entry),
+                Some(Held::Longer(_)) => self.read_version(version, value)?.1,
+                Some(Held::Gone) | None => None,
+            };
             match entry {
                 Some(entry) => batch.put_cf(history, version, entry.encode()),
                 None => batch.delete_cf(history, version),
@@ -116,9 +135,8 @@ impl LedgerSnapshot<'_> {
             if value.len() > super::items::Place::BYTES {
                 return Ok(());
             }
-            is_latest = false;
-            iterator.next();
+            versions.next();
         }
-        self.store.instance.finish(&iterator)
+        instance.finish(versions)
     }
 }

@@ -10,8 +10,8 @@ use crate::error::StorageError;
 use crate::keys;
 use borsh::{BorshDeserialize, BorshSerialize};
 use rocksdb::WriteBatch;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::iter;
 use std::ops::ControlFlow;
 use witan_ledger::{
     BlockCommit, Entry, Parties, Read, Receipt, Store as _, TransactionOutcome, Value, Version,
@@ -50,16 +50,32 @@ impl LedgerStore {
             has_references |= self.encode_receipt(receipt, commit, &mut before, item);
             receipt.id
         });
-        let mut of_accounts = BTreeMap::<Account, Vec<u8>>::new();
-        for ((_, Parties { signer, recipients }), place) in signed.zip(places) {
-            for account in iter::once(signer).chain(recipients) {
-                of_accounts.entry(*account).or_default().extend_from_slice(&place.encode());
+        self.put_accounts(batch, height, commit.parties.iter().zip(places));
+        has_references
+    }
+
+    /// Indexes the receipts at these places by their signers, unless that is off, and by their recipients.
+    fn put_accounts<'a>(
+        &self,
+        batch: &mut WriteBatch,
+        height: Height,
+        parties: impl Iterator<Item = (&'a Parties, Place)>,
+    ) {
+        let mut listed: Vec<(&Account, Place)> = Vec::new();
+        for (Parties { signer, recipients }, place) in parties {
+            let accounts = self.indexes_signers.then_some(signer).into_iter().chain(recipients);
+            listed.extend(accounts.map(|account| (account, place)));
+        }
+        listed.sort_by(|(one, _), (other, _)| compare(&one.0.0, &other.0.0));
+        let (family, mut buffer, mut places) =
+            (self.instance.family(ACCOUNTS), keys::Buffer::default(), Vec::new());
+        for of_account in listed.chunk_by(|(one, _), (other, _)| one == other) {
+            places.clear();
+            of_account.iter().for_each(|(_, place)| places.extend_from_slice(&place.encode()));
+            if let Some((account, _)) = of_account.first() {
+                batch.put_cf(family, buffer.listed(self.group, account, height), &places);
             }
         }
-        for (account, places) in of_accounts {
-            batch.put_cf(self.instance.family(ACCOUNTS), keys::listed(self.group, &account, height), places);
-        }
-        has_references
     }
 
     /// Adds a snapshot's receipts, which have no known signer and no history to refer to.
@@ -87,11 +103,13 @@ impl LedgerStore {
         items.finish(batch);
         let places = ids.iter().map(|(_, place)| *place).collect();
         // Inserting in key order keeps the memtable's search path in the CPU cache.
-        ids.sort_unstable_by_key(|(id, _)| *id);
+        ids.sort_unstable_by(|(one, _), (other, _)| compare(&one.0.0, &other.0.0));
         let transactions = self.instance.family(TRANSACTIONS);
+        let (mut buffer, mut location) = (keys::Buffer::default(), height.to_be_bytes().to_vec());
         for (id, place) in ids {
-            let location = [height.to_be_bytes().as_slice(), &place.encode()].concat();
-            batch.put_cf(transactions, keys::transaction(self.group, &id), location);
+            location.truncate(size_of::<Height>());
+            location.extend_from_slice(&place.encode());
+            batch.put_cf(transactions, buffer.transaction(self.group, &id), &location);
         }
         places
     }
@@ -137,6 +155,12 @@ impl LedgerStore {
             if item.is_empty() { Vec::new() } else { borsh::from_slice(item).map_err(malformed)? };
         Ok(StoredReceipt { signer: Account(PublicKey(signer)), receipt, references })
     }
+}
+
+/// Like `cmp`, but without a call to `memcmp`.
+fn compare(one: &[u8; 32], other: &[u8; 32]) -> Ordering {
+    let word = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
+    one.as_chunks().0.iter().map(word).cmp(other.as_chunks().0.iter().map(word))
 }
 
 /// The reference to an entry that can be derived from what the block leaves under its key.

@@ -1,7 +1,7 @@
 //! Large values are stored once, among their block's changes. The stored block and the state refer to that copy.
 
 use super::items::Place;
-use super::{CHANGES, LedgerSnapshot, LedgerStore, compress};
+use super::{CHANGES, LedgerSnapshot, LedgerStore, compact_block, compress};
 use crate::error::StorageError;
 use borsh::{BorshDeserialize, BorshSerialize};
 use memchr::memmem;
@@ -46,8 +46,10 @@ impl EntryReference {
 /// A block's encoding, in pieces. Each is followed by the shared value that the block left under the key, if one is given.
 type Pieces<Bytes, K> = Vec<(Bytes, Option<K>)>;
 
-/// The stored form of a block with this encoding.
-pub(super) fn stored_block(commit: &BlockCommit, encoding: &[u8]) -> Vec<u8> {
+/// The stored form of a block below format 11, which 0.1.1 still reads after a downgrade.
+pub(super) fn stored_block(commit: &BlockCommit) -> Vec<u8> {
+    let encoding = encode(&*commit.block);
+    let encoding = encoding.as_slice();
     let (mut pieces, mut rest): (Pieces<&[u8], &Key>, _) = (Vec::new(), encoding);
     let left_under = |key: &Key| {
         let index = commit.changes.binary_search_by(|(changed, _)| changed.cmp(key)).ok()?;
@@ -100,6 +102,9 @@ impl LedgerSnapshot<'_> {
 
     pub(super) fn decode_block(&self, height: Height, stored: &[u8]) -> Result<Block, StorageError> {
         let store = self.store;
+        if let Some(stored) = stored.strip_prefix(&compact_block::TAG) {
+            return self.decode_compact_block(height, stored);
+        }
         let Some(stored) = stored.strip_prefix(&TAG) else {
             return store.decode("block", &store.decompress(stored)?);
         };

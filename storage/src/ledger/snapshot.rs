@@ -64,7 +64,7 @@ impl<'a> LedgerSnapshot<'a> {
         self.snapshot.raw_iterator_cf_opt(self.store.instance.family(family), options)
     }
 
-    fn read_height(&self, name: &[u8]) -> Result<Option<Height>, StorageError> {
+    pub(super) fn read_height(&self, name: &[u8]) -> Result<Option<Height>, StorageError> {
         let Some(bytes) = self.get("default", &self.store.meta_key(name))? else { return Ok(None) };
         let bytes = bytes.as_ref().try_into().map_err(|_| self.store.instance.malformed("height"))?;
         Ok(Some(Height::from_be_bytes(bytes)))

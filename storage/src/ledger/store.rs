@@ -6,7 +6,7 @@ use crate::error::StorageError;
 use crate::keys;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use witan_ledger::{Entry, Paging, Receipt, Store};
+use witan_ledger::{Entry, Paging, Receipt, ScanVisitor, Store};
 use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId, Wire};
 
 impl LedgerStore {
@@ -30,17 +30,16 @@ impl LedgerStore {
         location.map_or(Ok(None), |location| self.snapshot().read_transaction(id, &location))
     }
 
-    fn try_visit_keys(
-        &self,
-        from: &Key,
-        visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>,
-    ) -> Result<(), StorageError> {
+    fn try_scan(&self, from: &Key, visit: ScanVisitor<'_>) -> Result<(), StorageError> {
         let mut iterator = self.instance.iterate(STATE, keys::group_end(self.group));
         iterator.seek(keys::state(self.group, from));
         while let Some((key, entry)) = iterator.item() {
             let key = keys::decode_state(key).ok_or_else(|| self.instance.malformed("state key"))?;
-            let size = EntryReference::decode(entry).map_or(entry.len(), |reference| reference.size);
-            if visit(&key, size).is_break() {
+            let flow = match EntryReference::decode(entry) {
+                Some(reference) => visit(&key, reference.size, &|| None),
+                None => visit(&key, entry.len(), &|| self.or_report(self.decode("entry", entry).map(Some))),
+            };
+            if flow.is_break() {
                 return Ok(());
             }
             iterator.next();
@@ -84,7 +83,11 @@ impl Store for LedgerStore {
     }
 
     fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
-        self.or_report(self.try_visit_keys(from, visit));
+        self.scan(from, &mut |key, size, _| visit(key, size));
+    }
+
+    fn scan(&self, from: &Key, visit: ScanVisitor<'_>) {
+        self.or_report(self.try_scan(from, visit));
     }
 
     fn block(&self, height: Height) -> Option<Arc<Block>> {

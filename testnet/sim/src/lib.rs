@@ -76,4 +76,4 @@ pub use witan_checks::Promise;
 pub use witan_replica::attack::Attack;
 pub use workload::flood::{Flood, FloodCost};
 pub use workload::overload::{Disturbance, Overload, OverloadReport};
-pub use workload::prediction::{Offered, Prediction, Prospect};
+pub use workload::prediction::{Offered, Prediction, Prospect, Work};

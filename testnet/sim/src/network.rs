@@ -70,6 +70,7 @@ impl World {
             return;
         }
         self.trace.bytes(&packet.bytes);
+        self.meter.work.messages += 1;
         let Some(to) = self.attackers.twins().route(self.now_us, from, to, delivery) else { return };
         let letter = Letter { to, bytes: Arc::clone(&packet.bytes) };
         let Some(says) = self.attackers.say((self.home(from), group), &letter, &mut self.random) else {

@@ -4,6 +4,7 @@ use super::Mover;
 use crate::execute::view::LedgerView;
 use crate::model::messages::moves::{Move, Report};
 use crate::model::slots::SlotSet;
+use crate::model::value::Entry;
 use crate::tables::moves::Role;
 use std::ops::ControlFlow;
 use witan_types::Key;
@@ -23,15 +24,16 @@ pub(super) fn first_key() -> Key {
 }
 
 /// Finds the keys of `slots` from `cursor` on, until their entries exceed `wanted_bytes` or this scan's share of the block is
-/// spent. Also returns the next cursor, or `None` at the end of the state.
-pub(super) fn scan(
+/// spent. `take` may read each one's entry. Also returns the next cursor, or `None` at the end of the state.
+pub(super) fn scan<T>(
     view: &dyn LedgerView,
     (slots, cursor): (&SlotSet, &Key),
     scans: usize,
     mut wanted_bytes: usize,
-) -> (Vec<Key>, Option<Key>) {
+    take: impl Fn(&dyn Fn() -> Option<Entry>) -> T,
+) -> (Vec<(Key, T)>, Option<Key>) {
     let (mut budget, mut found, mut next) = (SCAN_BYTES / scans.max(1), Vec::new(), None);
-    view.visit_keys(cursor, &mut |key, size| {
+    view.scan(cursor, &mut |key, size, read| {
         if budget == 0 || wanted_bytes == 0 || found.len() * scans >= KEYS_PER_BLOCK {
             next = Some(key.clone());
             return ControlFlow::Break(());
@@ -39,7 +41,7 @@ pub(super) fn scan(
         budget = budget.saturating_sub(SCAN_BYTES_PER_KEY + size);
         if slots.holds(key) {
             wanted_bytes = wanted_bytes.saturating_sub(key.0.len() + size);
-            found.push(key.clone());
+            found.push((key.clone(), take(read)));
         }
         ControlFlow::Continue(())
     });
@@ -62,8 +64,8 @@ impl Mover<'_, '_> {
         });
         let jobs: Vec<(Move, Key)> = jobs.collect();
         for (plan, cursor) in &jobs {
-            let (keys, next) = scan(self.view, (&plan.slots, cursor), jobs.len(), usize::MAX);
-            keys.iter().for_each(|key| self.block.overlay.install(key, None));
+            let (keys, next) = scan(self.view, (&plan.slots, cursor), jobs.len(), usize::MAX, |_| ());
+            keys.iter().for_each(|(key, ())| self.block.overlay.install(key, None));
             if let Some(cursor) = next {
                 self.moves.put(plan.clone(), Role::Deleting { cursor });
             } else {

@@ -9,6 +9,7 @@ use crate::model::messages::moves::{Chunk, MAX_CHUNK_ENTRIES, Move, MoveMessage,
 use crate::model::messages::two_phase::MAX_ENDED_AT_ONCE;
 use crate::model::rules::Rule;
 use crate::model::transaction::keys;
+use crate::model::value::Entry;
 use crate::tables::channels::Channels;
 use crate::tables::moves::backlog::Item;
 use crate::tables::moves::sender::{Phase, Sender, WINDOW};
@@ -32,12 +33,12 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    /// Adds a key's current entry, unless that leaves less than `reserve` bytes.
-    fn add_key(&mut self, key: &Key, reserve: usize) -> bool {
+    /// Adds a key's current entry, unless that leaves less than `reserve` bytes. `stored` saves a lookup.
+    fn add_key(&mut self, key: &Key, stored: Option<Entry>, reserve: usize) -> bool {
         if self.keys.contains(key) {
             return true;
         }
-        let change = (key.clone(), self.overlay.peek(key));
+        let change = (key.clone(), self.overlay.peek_over(key, stored));
         let bytes = encoded_length(&change);
         let fits = bytes + reserve <= self.room && self.chunk.entries.len() < MAX_CHUNK_ENTRIES;
         if fits {
@@ -50,7 +51,7 @@ impl Draft<'_> {
 
     fn add(&mut self, item: &Item) -> bool {
         match item {
-            Item::Changed(key) => self.add_key(key, 0),
+            Item::Changed(key) => self.add_key(key, None, 0),
             Item::Ended(expiry) => {
                 let bytes = encoded_length(expiry);
                 let fits = bytes <= self.room && self.chunk.ended.len() < MAX_ENDED_AT_ONCE;
@@ -191,8 +192,9 @@ impl Mover<'_, '_> {
         if let Some(cursor) = sender.cursor.as_ref().filter(|_| may_send) {
             // The copy and the backlog each get half, so that neither starves.
             let reserve = if backlog.len() > 0 { room / 2 } else { 0 };
-            let (keys, next) = scan(self.view, (&plan.slots, cursor), scans, room - reserve);
-            sender.cursor = keys.into_iter().find(|key| !draft.add_key(key, reserve)).or(next);
+            let (keys, next) = scan(self.view, (&plan.slots, cursor), scans, room - reserve, |read| read());
+            let left_out = |(key, stored): (Key, _)| (!draft.add_key(&key, stored, reserve)).then_some(key);
+            sender.cursor = keys.into_iter().find_map(left_out).or(next);
         }
         let is_copied = |key: &Key| sender.cursor.as_ref().is_none_or(|cursor| key < cursor);
         for key in self.block.overlay.changed().filter(|key| is_copied(key) && plan.slots.holds(key)) {

@@ -10,13 +10,17 @@ pub(super) use recoveries::lineage;
 use super::errors::{needs_protocol, not_started};
 use super::expensive::ExpensiveReads;
 use crate::remote::RemoteGroups;
+use crate::runtime::Command;
 use crate::runtime::shared::{Shared, View};
 use crate::topology::Stores;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
 use witan_ledger::directory::Validator;
 use witan_ledger::execute::groups_of;
 use witan_ledger::{Directory, Store as _};
+use witan_replica::Event;
 use witan_rpc::parameter::At;
 use witan_rpc::view::{Incarnation, ReadPoint};
 use witan_rpc::{NotReady, RpcError};
@@ -39,6 +43,9 @@ pub(crate) struct Ledgers {
     /// The groups that this node does not host.
     pub(crate) remote: Arc<RemoteGroups>,
     pub(crate) expensive: ExpensiveReads,
+    pub(crate) commands: SyncSender<Command>,
+    /// The block of each group whose seal the event loop was last asked for.
+    pub(crate) awaited_seals: Mutex<BTreeMap<GroupId, Height>>,
 }
 
 /// The lag in blocks beyond which a node counts as catching up.
@@ -178,7 +185,21 @@ impl Ledgers {
     ) -> Result<bool, RpcError> {
         let mut sealed = self.shared.sealed();
         let reached = sealed.wait_for(|heights| heights.get(&group).is_some_and(|sealed| *sealed >= height));
-        Ok(self.store(group)?.sealed_tip() >= height
-            || matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_))))
+        if self.store(group)?.sealed_tip() >= height {
+            return Ok(true);
+        }
+        self.hurry_seal(group, height);
+        Ok(matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_))))
+    }
+
+    /// Ends the delay of a crash-fault group's shares, once for all clients of a block.
+    fn hurry_seal(&self, group: GroupId, height: Height) {
+        let is_lazy =
+            self.shared.view(group).is_some_and(|view| view.status.engine.faults().trusts_members());
+        let awaited = || self.awaited_seals.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_lazy && awaited().insert(group, height) != Some(height) {
+            // If the queue is full, the shares leave by their timer.
+            drop(self.commands.try_send(Command::Step(group, Box::new(Event::SealAwaited(height)))));
+        }
     }
 }

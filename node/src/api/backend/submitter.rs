@@ -279,7 +279,7 @@ impl Submitter {
     /// Submits transactions to their hosted or remote groups. Returns one result per transaction, in order.
     async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
         let mut here = self.dispatch(origin, transactions.iter().cloned())?.answers().await.into_iter();
-        let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
+        let (mut elsewhere, mut answers) = (ByGroup::new(), Vec::with_capacity(transactions.len()));
         for (place, (group, pooled)) in transactions.iter().enumerate() {
             match admission_in(here.next()) {
                 Ok(_) if self.ledgers.remote.has(*group) => {
@@ -300,7 +300,8 @@ impl Submitter {
             ids.into_iter().zip(results).map(|(id, result)| self.forwarded(id, result)).collect()
         };
         answers.extend(enqueue(elsewhere, submit).await);
-        Ok(answers.into_values().collect())
+        answers.sort_unstable_by_key(|(place, _)| *place);
+        Ok(answers.into_iter().map(|(_, admitted)| admitted).collect())
     }
 
     fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {

@@ -147,3 +147,15 @@ fn threads_exit_when_their_input_closes() {
     // The threads held the last senders to the event loop.
     assert!(inbox.recv().is_err());
 }
+
+#[test]
+fn a_lone_transaction_is_verified_before_its_submission_returns() {
+    let runtime = runtime();
+    let (commands, inbox) = sync_channel(8);
+    let (_frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
+    for (signed, expected) in [(forged(), Err(Refused::BadSignature)), (good(), Ok(Admission::Pending))] {
+        let submitted = clients.submit(Origin::Local, [routed(signed)]).unwrap();
+        admit_list(inbox.try_iter().find(is_result).unwrap());
+        assert_eq!(runtime.block_on(submitted.answers()), [expected]);
+    }
+}

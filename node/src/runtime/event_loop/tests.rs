@@ -158,8 +158,15 @@ fn event_loop(
     let storage = Storage::open(&folder.join("data"), Options::default()).unwrap();
     let (commands, inbox) = sync_channel(16);
     let disk = Arc::default();
-    let writers =
-        Writers::start(&storage, folder.to_owned(), [GROUP].into_iter(), 0, &disk, &commands).unwrap();
+    let writers = Writers::start(
+        &storage,
+        folder.to_owned(),
+        [(GROUP, storage.ledger(GROUP))].into(),
+        0,
+        &disk,
+        &commands,
+    )
+    .unwrap();
     let nodes = [1, 2].map(|place| witan_p2p::node_id([place; 32]).unwrap()).to_vec();
     let mut genesis = genesis();
     genesis.validators.iter_mut().zip(&nodes).for_each(|(validator, node)| validator.node = *node);

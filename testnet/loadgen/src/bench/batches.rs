@@ -9,7 +9,7 @@ use crate::open_loop::Submitter;
 use hdrhistogram::Histogram;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout_at;
@@ -40,10 +40,12 @@ pub(super) struct Batch {
 }
 
 /// The cumulative CPU time of the nodes and the client at one instant.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Usage {
     pub(super) at: Instant,
     pub(super) nodes: Duration,
+    /// The running nodes' time, by thread name.
+    pub(super) threads: BTreeMap<String, Duration>,
     pub(super) client: Duration,
 }
 
@@ -255,12 +257,13 @@ impl Submitter for Driver<'_> {
 
 /// Returns the CPU time used by these nodes and by this process.
 pub(super) fn usage(nodes: &[BenchNode]) -> Result<Usage, BenchError> {
-    let mut sum = Duration::ZERO;
+    let (mut sum, mut threads) = (Duration::ZERO, BTreeMap::new());
     for node in nodes {
+        process::add_thread_times(node.pid, &mut threads);
         sum += process::cpu_time(node.pid).map_err(|why| process_error(node, why))?;
     }
     let client = process::cpu_time(std::process::id()).unwrap_or_default();
-    Ok(Usage { at: Instant::now(), nodes: sum, client })
+    Ok(Usage { at: Instant::now(), nodes: sum, threads, client })
 }
 
 /// Returns each node's peak resident set size.

@@ -1,5 +1,6 @@
 //! A process's CPU time and memory use, read from `/proc`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::time::Duration;
@@ -17,6 +18,19 @@ pub fn cpu_time(pid: u32) -> io::Result<Duration> {
     let ticks =
         parse_stat(&stat).ok_or_else(|| io::Error::other(format!("/proc/{pid}/stat is unreadable")))?;
     Ok(Duration::from_millis(ticks * (1000 / TICKS_PER_SECOND)))
+}
+
+/// Adds the CPU time of a process's live threads to `times`, by their names without a trailing number. The scheduler's
+/// exact times are used, since ticks miss most short wake-ups.
+pub(super) fn add_thread_times(pid: u32, times: &mut BTreeMap<String, Duration>) {
+    for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+        let read = |file: &str| fs::read_to_string(thread.path().join(file)).ok();
+        let nanoseconds = read("schedstat").and_then(|text| text.split(' ').next()?.parse().ok());
+        if let Some((name, nanoseconds)) = read("comm").zip(nanoseconds) {
+            let name = name.trim_end_matches(|it: char| it.is_ascii_digit() || "-\n".contains(it));
+            *times.entry(name.to_owned()).or_default() += Duration::from_nanos(nanoseconds);
+        }
+    }
 }
 
 /// Returns a process's peak resident set size, in bytes.
@@ -59,6 +73,19 @@ mod tests {
     fn peak_memory_is_read_in_bytes() {
         assert_eq!(parse_status("VmPeak:\t9 kB\nVmHWM:\t  2048 kB\nVmRSS:\t1 kB\n"), Some(2 * 1024 * 1024));
         assert_eq!(parse_status("VmRSS:\t1 kB\n"), None);
+    }
+
+    #[test]
+    fn numbered_threads_share_a_name() {
+        let measure = || {
+            std::thread::sleep(Duration::from_millis(1));
+            let mut times = BTreeMap::new();
+            add_thread_times(std::process::id(), &mut times);
+            times
+        };
+        let times =
+            std::thread::Builder::new().name("probe-12".into()).spawn(measure).unwrap().join().unwrap();
+        assert!(times["probe"] > Duration::ZERO, "{times:?}");
     }
 
     #[test]

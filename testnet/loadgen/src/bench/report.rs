@@ -1,6 +1,7 @@
 //! The report of the main benchmark.
 
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::fmt;
 use witan_types::{EngineKind, FaultModel};
 
@@ -36,6 +37,8 @@ pub struct BenchReport {
     pub max_ms: f64,
     /// The CPU time of all nodes per committed transaction, in microseconds.
     pub cpu_us_per_tx: f64,
+    /// That time by thread name, without threads that have ended. Empty if validators were killed.
+    pub cpu_us_per_tx_by_thread: BTreeMap<String, f64>,
     /// The client's CPU time per committed transaction, in microseconds.
     pub client_cpu_us_per_tx: f64,
     /// The sum of node and client CPU time per committed transaction.
@@ -110,6 +113,17 @@ pub(super) fn limit_tx_per_s(cores: usize, nodes: usize, verify_us: f64) -> f64 
     cores as f64 / (nodes.max(1) as f64 * verify_us.max(f64::MIN_POSITIVE) * 1e-6)
 }
 
+impl BenchReport {
+    /// Lists the threads that use at least 1% of the nodes' CPU time, the busiest first.
+    fn write_threads(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut threads: Vec<(&String, &f64)> = self.cpu_us_per_tx_by_thread.iter().collect();
+        threads.sort_by(|one, other| other.1.total_cmp(one.1));
+        let percent = |us: f64| 100.0 * us / self.cpu_us_per_tx.max(f64::MIN_POSITIVE);
+        let mut busy = threads.into_iter().filter(|(_, us)| percent(**us) >= 1.0);
+        busy.try_for_each(|(name, us)| writeln!(f, "    {name:<14}{us:>9.1} us/tx  ({:.0}%)", percent(*us)))
+    }
+}
+
 impl fmt::Display for BenchReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let memory: Vec<String> =
@@ -139,6 +153,7 @@ impl fmt::Display for BenchReport {
             "  CPU             {:>9.1} us/tx over all nodes, {:.1} us/tx client, {:.1} us/tx total",
             self.cpu_us_per_tx, self.client_cpu_us_per_tx, self.total_cpu_us_per_tx
         )?;
+        self.write_threads(f)?;
         writeln!(f, "  memory          {:>9.0} MB peak  (each node: {} MB)", self.rss_mb, memory.join(", "))?;
         writeln!(f, "  verification    {:>9.2} us per signature, best case", self.verify_us)?;
         writeln!(

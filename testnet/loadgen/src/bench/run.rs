@@ -310,6 +310,16 @@ impl Measured {
         let per_tx = |time: Duration| time.as_secs_f64() * 1e6 / transactions as f64;
         let nodes_us = per_tx(self.to.nodes.saturating_sub(self.from.nodes));
         let client_us = per_tx(self.to.client.saturating_sub(self.from.client));
+        let of_thread = |(name, time): (&String, &Duration)| {
+            (
+                name.clone(),
+                per_tx(time.saturating_sub(self.from.threads.get(name).copied().unwrap_or_default())),
+            )
+        };
+        // A killed node takes its threads' times with it.
+        let has_all_threads = self.offered.as_ref().is_none_or(|offered| offered.killed.is_none());
+        let cpu_us_per_tx_by_thread =
+            self.to.threads.iter().filter(|_| has_all_threads).map(of_thread).collect();
         let megabytes: Vec<f64> = self.resident_bytes.iter().map(|bytes| *bytes as f64 / 1e6).collect();
         Ok(BenchReport {
             engine,
@@ -326,6 +336,7 @@ impl Measured {
             p99_ms: quantile_ms(0.99),
             max_ms: self.latencies_us.max() as f64 / 1e3,
             cpu_us_per_tx: nodes_us,
+            cpu_us_per_tx_by_thread,
             client_cpu_us_per_tx: client_us,
             total_cpu_us_per_tx: nodes_us + client_us,
             rss_mb: megabytes.iter().copied().fold(0.0, f64::max),

@@ -129,6 +129,7 @@ impl World {
         let (verified, mut counts) = (packets.into_iter().map(verify).collect(), verifier.signature_counts());
         counts.presented -= before.presented;
         counts.verified -= before.verified;
+        self.meter.work.signatures += counts.verified;
         (verified, counts)
     }
 }

@@ -41,6 +41,7 @@ impl World {
         if due_in.is_some_and(|delay| is_eager || delay.is_zero()) && !lags {
             (writer.is_busy, writer.syncing) = (true, writer.policy.start());
             groups.values_mut().for_each(|hosted| hosted.disk.start_ledger_sync());
+            self.meter.work.ledger_syncs += 1;
             let takes = self.sync_time(at);
             return self.schedule_node(takes, at, NodeEvent::Disk(WriterEvent::LedgerSynced));
         }

@@ -333,6 +333,7 @@ impl World {
 
     fn sync_log(&mut self, at: usize, group: GroupId) {
         if self.hosted(at, group).disk.start_log_sync() {
+            self.meter.work.log_syncs += 1;
             let takes = self.sync_time(at);
             self.schedule_replica(takes, at, group, ReplicaEvent::LogSynced);
         }

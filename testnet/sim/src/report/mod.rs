@@ -8,7 +8,7 @@ use crate::faults::FaultKind;
 use crate::faults::crash_points::{Crashed, Step};
 use crate::faults::timetable::Course;
 use crate::workload::overload::OverloadReport;
-use crate::workload::prediction::Prediction;
+use crate::workload::prediction::{Prediction, Work};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -120,6 +120,9 @@ pub struct Report {
     /// The predicted performance, if this was a prediction run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prediction: Option<Prediction>,
+    /// The messages, signatures and fsyncs of that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub work: Option<Work>,
     /// The measurements of a run under overload.
     #[serde(skip)]
     pub overload: OverloadReport,

@@ -95,6 +95,8 @@ impl TraceEvent {
             TraceEvent::Timer(Timer::Seal) => ([1, 6, 0], &[]),
             TraceEvent::Timer(Timer::Reads) => ([1, 7, 0], &[]),
             TraceEvent::Timer(Timer::LookAhead) => ([1, 8, 0], &[]),
+            TraceEvent::Timer(Timer::Pause) => ([1, 9, 0], &[]),
+            TraceEvent::Timer(Timer::Shares) => ([1, 10, 0], &[]),
             TraceEvent::RecordsDurable(seq) => ([2, *seq, 0], &[]),
             TraceEvent::BatchesDurable(number) => ([3, *number, 0], &[]),
             TraceEvent::LedgerWritten(seq) => ([4, *seq, 0], &[]),

@@ -46,6 +46,8 @@ pub enum Offered {
     UnderWay(usize),
     /// Open loop: this many transactions per second in total, regardless of completions.
     Rate(u64),
+    /// Closed loop: one client per shard submits single puts to the shard's first member.
+    OneByOne,
 }
 
 impl fmt::Display for Prospect {
@@ -54,6 +56,7 @@ impl fmt::Display for Prospect {
         let offered = match offered {
             Offered::UnderWay(count) => format!("--under-way {count}"),
             Offered::Rate(rate) => format!("--rate {rate}"),
+            Offered::OneByOne => "(one put at a time)".into(),
         };
         let members = members.map(|count| format!(" --members {count}")).unwrap_or_default();
         write!(f, "{hardware}{members} {offered} --for {}s", lasts.as_secs())
@@ -101,6 +104,23 @@ pub struct Prediction {
     pub most_sent_kb_per_s: u64,
 }
 
+/// The work of all nodes during a prediction's measurement.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Work {
+    /// Committed transactions.
+    pub transactions: u64,
+    /// Messages between nodes, heartbeats included.
+    pub messages: u64,
+    /// Validators' signatures that were verified.
+    pub signatures: u64,
+    /// Fsyncs of consensus logs.
+    pub log_syncs: u64,
+    /// Fsyncs of ledgers.
+    pub ledger_syncs: u64,
+}
+
 /// Load generator state and measurements.
 #[derive(Debug, Default)]
 pub(crate) struct LoadMeter {
@@ -111,7 +131,9 @@ pub(crate) struct LoadMeter {
     count: usize,
     /// Start time of the measurement, and the block count at that time.
     since: Option<(u64, Height)>,
-    committed: u64,
+    pub(crate) work: Work,
+    /// `work` at the end of the measurement.
+    pub(crate) measured: Option<Work>,
     latencies_us: Option<Histogram<u64>>,
 }
 
@@ -136,7 +158,7 @@ impl LoadMeter {
             self.open.remove(&receipt.id);
             if let Some(latencies) = &mut self.latencies_us {
                 latencies.saturating_record(now_us.saturating_sub(submission.submitted_us));
-                self.committed += 1;
+                self.work.transactions += 1;
             }
             submission.left -= 1;
             if submission.left == 0 {
@@ -179,6 +201,7 @@ impl World {
                     self.submit_load(group, MAX_SUBMISSION);
                 }
             }
+            Offered::OneByOne => groups.into_iter().for_each(|group| self.submit_load(group, 1)),
             Offered::Rate(rate) => {
                 let at_once = (rate / SUBMISSIONS_PER_SECOND).clamp(1, MAX_SUBMISSION);
                 self.schedule(at_once * 1_000_000 / rate.max(1), SimEvent::ClientTick);
@@ -192,7 +215,8 @@ impl World {
     /// Submits `count` transactions to the group's next member.
     fn submit_load(&mut self, group: GroupId, count: u64) {
         let (hosts, groups) = (self.hosts_of(group), self.scenario.groups().count().max(1));
-        let turn = self.meter.count / groups;
+        let is_one_client = self.prospect().is_some_and(|it| it.offered == Offered::OneByOne);
+        let turn = if is_one_client { 0 } else { self.meter.count / groups };
         self.meter.count += 1;
         let Some(at) = hosts.get(turn % hosts.len().max(1)).copied() else { return };
         let (wall_ms, number, submitted_us) = (self.wall_ms(), self.next_id(), self.now_us);
@@ -207,8 +231,13 @@ impl World {
     pub(crate) fn meter_commit(&mut self, at: usize, commit: &BlockCommit) {
         let Some(offered) = self.prospect().map(|prospect| prospect.offered) else { return };
         let ended = self.meter.committed(at, self.now_us, commit);
-        if matches!(offered, Offered::UnderWay(_)) && self.healed_us.is_none() {
-            ended.into_iter().for_each(|group| self.submit_load(group, MAX_SUBMISSION));
+        let count = match offered {
+            Offered::UnderWay(_) => MAX_SUBMISSION,
+            Offered::OneByOne => 1,
+            Offered::Rate(_) => return,
+        };
+        if self.healed_us.is_none() {
+            ended.into_iter().for_each(|group| self.submit_load(group, count));
         }
     }
 
@@ -234,6 +263,7 @@ impl World {
     pub(crate) fn begin_to_measure(&mut self) {
         self.meter.since = Some((self.now_us, self.blocks()));
         self.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
+        self.meter.work = Work::default();
         self.machines.used();
     }
 
@@ -246,17 +276,17 @@ impl World {
         let millis =
             |quantile| Duration::from_micros(latencies.value_at_quantile(quantile)).as_secs_f64() * 1e3;
         let per_second = |count: u64| count.saturating_mul(1_000_000) / us;
-        let used = self.machines.used();
+        let (used, work) = (self.machines.used(), *self.meter.measured.insert(self.meter.work));
         let most = |of: fn(&Usage) -> u64| used.iter().map(of).max().unwrap_or(0);
         let sum = |of: fn(&Usage) -> u64| used.iter().map(of).sum::<u64>();
         let (sent, processor) = (sum(|used| used.sent), sum(|used| used.cpu_ns));
         Some(Prediction {
-            tx_per_s: per_second(self.meter.committed),
+            tx_per_s: per_second(work.transactions),
             p50_ms: millis(0.5),
             p99_ms: millis(0.99),
             blocks_per_s: per_second(self.blocks().saturating_sub(blocks)),
             processor_percent: (most(|used| used.cpu_ns) / (10 * us * cores)).min(100),
-            processor_us_per_tx: processor / 1_000 / self.meter.committed.max(1),
+            processor_us_per_tx: processor / 1_000 / work.transactions.max(1),
             sent_kb_per_s: per_second(sent) / 1_000 / (used.len() as u64).max(1),
             most_sent_kb_per_s: per_second(most(|used| used.sent)) / 1_000,
         })

@@ -219,6 +219,7 @@ impl World {
             violation: self.violation,
             course: self.course,
             prediction: self.prediction,
+            work: self.meter.measured,
             overload: self.overload.report,
         }
     }

@@ -10,7 +10,7 @@ use witan_types::{GroupId, Key};
 impl Ledgers {
     /// Returns the shard that owns a key.
     pub(crate) fn group_of(&self, key: &Key) -> GroupId {
-        self.read_shard_of(key).group
+        self.directory().slots().owner(key)
     }
 
     pub(crate) fn read_shard_of(&self, key: &Key) -> KeyShardView {

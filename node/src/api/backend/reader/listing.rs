@@ -51,7 +51,17 @@ impl Reader {
                     return Err(RpcError::CursorInvalid);
                 }
                 let place = ListPlace { height, place };
-                found.extend(list_of(self.ledgers.store(group)?, group, account.as_ref(), place, limit));
+                let store = self.ledgers.store(group)?;
+                let listed = list_of(store, group, account.as_ref(), place, limit);
+                if let Some(unindexed) = store.unindexed().filter(|_| account.is_some())
+                    && listed.get(limit).is_none_or(|next| next.height <= unindexed)
+                {
+                    return Err(RpcError::not_found(format!(
+                        "index of signers for block {unindexed} of group {group} (storage.index_signers was off: ask \
+                         another node)"
+                    )));
+                }
+                found.extend(listed);
                 if is_continued {
                     self.ledgers.require_changes(group, height)
                 } else {

@@ -19,6 +19,7 @@ fn report(engine: EngineKind, tx_per_s: f64, p99_ms: f64) -> BenchReport {
         p99_ms,
         max_ms: 500.0,
         cpu_us_per_tx: 200.0,
+        cpu_us_per_tx_by_thread: Default::default(),
         client_cpu_us_per_tx: 10.0,
         total_cpu_us_per_tx: 210.0,
         rss_mb: 220.0,
