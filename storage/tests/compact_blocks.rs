@@ -40,6 +40,20 @@ fn compact_blocks_stay_whole_through_reopening_a_rewind_and_pruning() {
 }
 
 #[test]
+fn the_gap_in_the_index_of_signers_ends_with_the_blocks_that_are_dropped() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = compact(&open(dir.path()));
+    let mut ledger = ledger(&store);
+    append(&mut ledger, workload(1));
+    store.write_blocks(&[execute(&mut ledger, workload(2)).0], &[]).unwrap();
+    assert_eq!(store.unindexed(), Some(2));
+    store.rewind(1).unwrap();
+    assert_eq!(store.unindexed(), Some(1));
+    store.discard().unwrap();
+    assert_eq!(store.unindexed(), None);
+}
+
+#[test]
 fn a_small_value_is_no_longer_stored_in_its_block() {
     let bytes = |store: fn(&LedgerDb) -> LedgerStore| {
         let dir = tempfile::tempdir().unwrap();

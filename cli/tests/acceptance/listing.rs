@@ -53,6 +53,22 @@ fn a_node_without_the_index_of_signers_says_so_and_agrees_with_the_others() {
         let error = client.transactions(Some(signer), None, 100, None).await.unwrap_err();
         assert_eq!(error.rpc().map(RpcError::reason), Some("NOT_FOUND"));
         assert!(error.to_string().contains("storage.index_signers"), "{error}");
+
+        testnet.network.stop("n1").await.unwrap();
+        let config = testnet.network.node("n1").unwrap().home.join("config.toml");
+        std::fs::write(
+            &config,
+            std::fs::read_to_string(&config).unwrap().replace("index_signers = false", ""),
+        )
+        .unwrap();
+        testnet.network.start("n1").unwrap();
+        testnet.network.wait_ready(PATIENCE).await.unwrap();
+        let (client, later) = (testnet.client("n1"), testnet.signed(vec![put("later", "1")]));
+        apply(&client, &later).await;
+        let page = client.transactions(Some(signer), None, 100, None).await.unwrap();
+        assert!(page.items.len() == 1 && page.next_cursor.is_some(), "{page:?}");
+        let error = client.transactions(Some(signer), None, 100, page.next_cursor).await.unwrap_err();
+        assert_eq!(error.rpc().map(RpcError::reason), Some("NOT_FOUND"));
     });
 }
 

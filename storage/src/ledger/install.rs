@@ -6,7 +6,7 @@
 use super::checkpoint::TreeBuilder;
 use super::{
     BASE, BLOCKS, FAMILIES, FLOOR, HEADERS, HISTORY, INSTALLING, LedgerStore, OLDEST_RECEIPTS, OUTCOMES,
-    PINNED, SEALED_TIP, SEALS, STATE, TIP, compress,
+    PINNED, SEALED_TIP, SEALS, STATE, TIP, UNINDEXED, compress,
 };
 use crate::error::StorageError;
 use crate::families::Shape;
@@ -101,7 +101,7 @@ impl LedgerStore {
             let undo = [0, Height::MAX].map(|height| keys::undo(self.group, height));
             batch.delete_range_cf(self.instance.family(STATE), &undo[0], &undo[1]);
         }
-        for name in [TIP, SEALED_TIP, FLOOR, PINNED, OLDEST_RECEIPTS, BASE, INSTALLING] {
+        for name in [TIP, SEALED_TIP, FLOOR, PINNED, OLDEST_RECEIPTS, BASE, INSTALLING, UNINDEXED] {
             batch.delete(self.meta_key(name));
         }
         Ok(batch)

@@ -2,7 +2,7 @@
 
 use super::{
     ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP,
-    STATE, TIP, TRANSACTIONS,
+    STATE, TIP, TRANSACTIONS, UNINDEXED,
 };
 use crate::error::StorageError;
 use crate::keys;
@@ -39,6 +39,9 @@ impl LedgerStore {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
         batch.put(self.meta_key(TIP), height.min(tip).to_be_bytes());
+        if snapshot.read_height(UNINDEXED)? > Some(height) {
+            batch.put(self.meta_key(UNINDEXED), height.to_be_bytes());
+        }
         let pages = self.pages()?;
         if pages.saved_height() > Some(height) {
             pages.discard()?;

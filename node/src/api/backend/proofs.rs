@@ -191,15 +191,11 @@ impl Prover {
     /// waits for the seal of the block that wrote the entry.
     async fn prove_record(&self, group: GroupId, key: &Key) -> Result<Option<ProvedRecord>, RpcError> {
         let store = self.ledgers.store(group)?;
-        let mut seals = self.ledgers.shared.sealed();
         // Read the sealed tip first: if the entry read next is no newer, it was also current at that height.
         let sealed = store.sealed_tip();
         let Some(entry) = store.entry(key) else { return Ok(None) };
         let height = entry.version.height().max(sealed);
-        if height > sealed {
-            let reached = seals.wait_for(|heights| heights.get(&group).is_some_and(|it| *it >= height));
-            drop(tokio::time::timeout(SEAL_TIMEOUT, reached).await);
-        }
+        self.ledgers.is_sealed_by(group, height, tokio::time::Instant::now() + SEAL_TIMEOUT).await?;
         if height == 0 || store.sealed_tip() < height {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         }

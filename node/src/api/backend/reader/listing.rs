@@ -25,6 +25,15 @@ use witan_types::{Account, GroupId, Hash, Header, Height, Key};
 /// A history page ends once its values exceed this size.
 const HISTORY_BYTES: usize = 1024 * 1024;
 
+/// The position of a transaction in a list of several groups: its block's time, its group, its height and its index.
+type Order = (Reverse<u64>, GroupId, Reverse<(Height, u32)>);
+
+/// The position from which a list that starts at `from` is incomplete, because the index of signers was off.
+fn gap_from(store: &LedgerStore, group: GroupId, from: ListPlace) -> Option<Order> {
+    let ListPlace { height, place } = from.min(ListPlace { height: store.unindexed()?, place: u32::MAX });
+    Some((Reverse(store.header(height).map_or(0, |header| header.time_ms)), group, Reverse((height, place))))
+}
+
 impl Reader {
     /// Merges the groups' transactions by descending block time. Block time increases monotonically, so this preserves
     /// each group's chain order.
@@ -52,16 +61,16 @@ impl Reader {
                 }
                 let place = ListPlace { height, place };
                 let store = self.ledgers.store(group)?;
-                let listed = list_of(store, group, account.as_ref(), place, limit);
-                if let Some(unindexed) = store.unindexed().filter(|_| account.is_some())
-                    && listed.get(limit).is_none_or(|next| next.height <= unindexed)
-                {
-                    return Err(RpcError::not_found(format!(
-                        "index of signers for block {unindexed} of group {group} (storage.index_signers was off: ask \
-                         another node)"
-                    )));
-                }
-                found.extend(listed);
+                let gap = account.and_then(|_| gap_from(store, group, place));
+                let listed = list_of(store, group, account.as_ref(), place, limit).into_iter();
+                let order = |item: &ListedTransaction| {
+                    (Reverse(item.time_ms), group, Reverse((item.height, item.index)))
+                };
+                found.extend(
+                    gap.map(|gap| (gap, None))
+                        .into_iter()
+                        .chain(listed.map(|item| (order(&item), Some(item)))),
+                );
                 if is_continued {
                     self.ledgers.require_changes(group, height)
                 } else {
@@ -69,15 +78,22 @@ impl Reader {
                 }?;
             }
         }
-        found.sort_by_key(|item| (Reverse(item.time_ms), item.group, Reverse((item.height, item.index))));
-        let mut next: BTreeMap<GroupId, (Height, u32)> = BTreeMap::new();
-        for item in found.iter().skip(limit) {
-            next.entry(item.group).or_insert((item.height, item.index));
+        found.sort_by_key(|(order, _)| *order);
+        if let Some(((_, group, Reverse((height, _))), None)) = found.first() {
+            return Err(RpcError::not_found(format!(
+                "index of accounts up to block {height} of group {group} (this node ran with storage.index_signers = false)"
+            )));
         }
-        found.truncate(limit);
+        // A page ends before a gap.
+        let items: Vec<ListedTransaction> =
+            found.iter_mut().take(limit).map_while(|(_, item)| item.take()).collect();
+        let mut next: BTreeMap<GroupId, (Height, u32)> = BTreeMap::new();
+        for ((_, group, Reverse(place)), _) in found.iter().skip(items.len()) {
+            next.entry(*group).or_insert(*place);
+        }
         let goes_on = |place: ListFrom| ListFrom { next: next.get(&place.group).copied(), ..place };
         let next = (!next.is_empty()).then(|| from.into_iter().map(goes_on).collect());
-        Ok(TransactionSlice { items: found, next, at })
+        Ok(TransactionSlice { items, next, at })
     }
 
     /// Returns cursors at the tip of one group, or of all hosted groups.
