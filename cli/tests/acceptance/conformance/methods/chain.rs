@@ -61,7 +61,7 @@ pub(super) fn cases(world: &World) -> Vec<Case> {
         case(
             "chain_listBlocks",
             json!({"group": 1, "from": 0, "order": "asc", "limit": 1}),
-            json!({"items": [block()], "nextCursor": "<hex>"}),
+            json!({"items": [block()], "nextCursor": "<text>"}),
         ),
         case("chain_listBlocks", json!({"group": 1, "from": height, "limit": 1000}), page),
         case("chain_getSeal", json!({"group": 1, "height": height}), seal),
