@@ -143,12 +143,24 @@ impl<S: Store> Pipeline<S> {
         self.block_fetcher.is_stalled() && self.block_fetcher.last_progress().1 == self.sealed()
     }
 
-    /// Whether a shard's recovery without a generation was replaced by another one before it got a block. The error is
-    /// the recovery whose base block has to be fetched to tell.
+    /// Whether a shard's recovery was replaced by another one before it got a block, where the root group's state does not
+    /// say so. The error is the recovery whose base block has to be fetched to tell.
     pub(crate) fn is_replaced(&self, recovery: &Recovery) -> Result<bool, &Recovery> {
         let before = Epoch(recovery.epoch.0.saturating_sub(1));
         let base_epoch = |it: &Recovery| self.block_fetcher.epoch_of(&it.block_id);
-        let effective = self.cx.directory.effective_recovery(recovery.group, before, base_epoch);
+        let (directory, group) = (&self.cx.directory, recovery.group);
+        if group != GroupId::ROOT && directory.generation_of(group, recovery.epoch) > 0 {
+            // The shard reports where the earlier epoch ended only with its next block, which may need this node's vote.
+            let earlier = directory.epochs(group).rev().find(|record| record.epoch < recovery.epoch);
+            let latest =
+                directory.recoveries(group, recovery.epoch).last().map(|it| &it.certificate.recovery);
+            if let Some(latest) = latest.filter(|it| it.height > recovery.height)
+                && earlier.is_some_and(|record| record.closed.is_none())
+            {
+                return base_epoch(latest).map(|epoch| epoch < recovery.epoch).ok_or(latest);
+            }
+        }
+        let effective = directory.effective_recovery(group, before, base_epoch);
         Ok(effective.transpose()?.is_some_and(|it| it.epoch != recovery.epoch))
     }
 

@@ -200,6 +200,23 @@ fn a_shard_recovery_that_came_too_late_is_replaced_without_losing_a_block() {
 }
 
 #[test]
+fn a_member_that_lacks_the_kept_blocks_passes_the_recovery_that_came_too_late() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    hosts.stop(&[2]);
+    let (late, base) = (hosts.plan(GROUP, 10, &[0, 1]), hosts.machines[0].ledgers[&GROUP].copy());
+    hosts.machines[2].ledgers.insert(GROUP, base);
+    hosts.put();
+    hosts.approve(Action::recover(late.clone(), 1));
+    hosts.start(&[2]);
+    assert_eq!(hosts.status(2, GROUP).epoch.epoch, late.epoch);
+    // Only the new epoch's first block tells the root group where the old one ended, and it needs this member.
+    hosts.approve(Action::recover(hosts.plan(GROUP, 20, &[0, 2]), 2));
+    hosts.settle();
+    hosts.assert_vote(GROUP, 20, &[0, 2]);
+    hosts.assert_follows(2, GROUP);
+}
+
+#[test]
 fn a_shard_starts_a_generation_only_once_the_root_group_has_sealed_it() {
     let mut hosts = Hosts::upgraded(&[0, 1], 6);
     hosts.stop(&[1]);
