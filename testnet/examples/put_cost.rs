@@ -23,7 +23,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for ((engine, nodes), (load, offered)) in NETWORKS.into_iter().flat_map(|it| LOADS.map(|load| (it, load)))
     {
         let costs = Costs { transaction: 50_000, message: 50_000 };
-        let hardware = Hardware { machines: nodes, cores: 2, regions: 1, costs };
+        // With fewer cores, CPU pressure would space the blocks.
+        let hardware = Hardware { machines: nodes, cores: 16, regions: 1, costs };
         let prospect = Prospect { hardware, members: None, offered, lasts: Duration::from_secs(5) };
         let report = run(&Scenario::of(1, nodes).with(engine).foretold(prospect))?;
         let work = report.work.filter(|_| report.violation.is_none()).ok_or_else(|| report.to_string())?;

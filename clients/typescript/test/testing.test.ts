@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
+import { WebSocket } from "ws";
 import { commit, deployContract, utf8 } from "../dist/index.js";
 import { type NetworkOptions, type TemporaryNetwork, startNetwork } from "../dist/testing/index.js";
 import { until } from "./support.js";
@@ -95,7 +96,7 @@ test("a subscription fails after a revert instead of skipping the repeated heigh
   await using network = await startNetwork();
   const put = (value: string) => commit(network.urls, network.account(), [{ op: "put", key: "k", value }]);
   await network.save("empty");
-  const changes = await network.client().subscribe("state_subscribe", { prefix: "k", encoding: "utf8" });
+  const changes = await network.client({ webSocket: (url) => new WebSocket(url) }).subscribe("state_subscribe", { prefix: "k", encoding: "utf8" });
   await put("lost");
   await changes.next();
   await network.revert("empty");
