@@ -12,9 +12,9 @@ use crate::runtime::Command;
 use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
 use crate::wire;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, TrySendError};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use std::{io, thread};
 use tokio::sync::Semaphore;
 use witan_p2p::LinkRoom;
@@ -34,6 +34,8 @@ const MIN_SHARE: usize = 64;
 const HALVINGS: u32 = 3;
 /// The largest transaction that an RPC task verifies itself.
 const MAX_LONE_BYTES: usize = 4_096;
+/// The time without submissions after which a node counts as quiet.
+const QUIET: Duration = Duration::from_millis(1);
 /// The approximate size of a simple transaction.
 const SMALL_TRANSACTION_BYTES: usize = 256;
 
@@ -60,6 +62,7 @@ pub(crate) struct ClientVerifier {
     room: Arc<Semaphore>,
     signatures: Arc<Signatures>,
     commands: SyncSender<Command>,
+    last_submission: Arc<Mutex<Option<Instant>>>,
 }
 
 impl ClientVerifier {
@@ -79,7 +82,7 @@ impl ClientVerifier {
         let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
         let (submission, submitted) = Submission::new(transactions, Some(room));
         let mut submission = submission.with_origin(origin);
-        if self.is_lone(&submission) {
+        if self.is_lone(&submission, Instant::now()) {
             submission = drop_invalid(self.signatures.as_ref(), submission);
             match self.commands.try_send(Command::Submit(vec![submission])) {
                 // Only a verifier thread may wait for room.
@@ -90,10 +93,12 @@ impl ClientVerifier {
         self.lists.offer(Load::List(submission)).then_some(submitted)
     }
 
-    /// Whether it is the only unanswered transaction, and small. Verifying it here then takes less time than waking a
-    /// verifier.
-    fn is_lone(&self, submission: &Submission) -> bool {
-        matches!(submission.transactions.as_slice(), [Ok((_, tx))] if tx.size() <= MAX_LONE_BYTES)
+    /// Whether it is one small transaction at a quiet node. Verifying it here then takes less time than waking a verifier.
+    /// At a busy node, it would cost a signature check and a message of its own.
+    fn is_lone(&self, submission: &Submission, now: Instant) -> bool {
+        let previous = self.last_submission.lock().unwrap_or_else(PoisonError::into_inner).replace(now);
+        previous.is_none_or(|previous| now.saturating_duration_since(previous) >= QUIET)
+            && matches!(submission.transactions.as_slice(), [Ok((_, tx))] if tx.size() <= MAX_LONE_BYTES)
             && self.room.available_permits() + 1 == usize::from(MAX_UNANSWERED)
     }
 }
@@ -123,7 +128,7 @@ pub(crate) fn start(
     }
     let room = Arc::new(Semaphore::new(MAX_UNANSWERED.into()));
     let (signatures, commands) = (Arc::clone(&peer_verifier.signatures), peer_verifier.commands.clone());
-    Ok((frames, ClientVerifier { chain, lists, room, signatures, commands }))
+    Ok((frames, ClientVerifier { chain, lists, room, signatures, commands, last_submission: Arc::default() }))
 }
 
 impl Load {

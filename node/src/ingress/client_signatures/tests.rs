@@ -151,11 +151,24 @@ fn threads_exit_when_their_input_closes() {
 #[test]
 fn a_lone_transaction_is_verified_before_its_submission_returns() {
     let runtime = runtime();
-    let (commands, inbox) = sync_channel(8);
-    let (_frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
     for (signed, expected) in [(forged(), Err(Refused::BadSignature)), (good(), Ok(Admission::Pending))] {
+        let (commands, inbox) = sync_channel(8);
+        let (_frames, clients) =
+            start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
         let submitted = clients.submit(Origin::Local, [routed(signed)]).unwrap();
         admit_list(inbox.try_iter().find(is_result).unwrap());
         assert_eq!(runtime.block_on(submitted.answers()), [expected]);
     }
+}
+
+#[test]
+fn no_transaction_is_lone_right_after_another() {
+    let runtime = runtime();
+    let (_frames, clients) = start(&peer_verifier(&runtime), CHAIN, 1).unwrap();
+    let (_room, now) = (clients.room.try_acquire().unwrap(), Instant::now());
+    let (submission, _) = Submission::new(vec![Ok(routed(good()))], None);
+    assert_eq!(
+        [now, now + QUIET / 2, now + 2 * QUIET].map(|at| clients.is_lone(&submission, at)),
+        [true, false, true]
+    );
 }
