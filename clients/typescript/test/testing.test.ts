@@ -92,16 +92,18 @@ test("commands and saved states ignore the caller's settings", withBinary, async
   assert.deepEqual(leftovers(directory), []);
 });
 
-test("a subscription fails after a revert instead of skipping the repeated heights", withBinary, async () => {
+test("a subscription cannot resume after a revert, whose heights repeat", withBinary, async () => {
   await using network = await startNetwork();
   const put = (value: string) => commit(network.urls, network.account(), [{ op: "put", key: "k", value }]);
   await network.save("empty");
-  const changes = await network.client({ webSocket: (url) => new WebSocket(url) }).subscribe("state_subscribe", { prefix: "k", encoding: "utf8" });
+  const client = network.client({ webSocket: (url) => new WebSocket(url) });
+  const changes = await client.subscribe("state_subscribe", { prefix: "k", encoding: "utf8" });
   await put("lost");
   await changes.next();
   await network.revert("empty");
   for (const value of "abc") await put(value);
-  await assert.rejects(changes.next(), { reason: "ABANDONED" });
+  await assert.rejects(changes.next(), { reason: "LOST" });
+  await assert.rejects(client.subscribe("state_subscribe", { prefix: "k", encoding: "utf8", from: changes.positions() }), { reason: "ABANDONED" });
 });
 
 test("the outcomes of a fork's forced writes verify", withBinary, async (t) => {
