@@ -209,6 +209,9 @@ fn a_new_leader_that_goes_on_taking_what_the_last_one_sent_forks() {
         stage.now += BASE_TIMEOUT / 10;
         stage.append(0, &[0, 1]);
         let waiting = *stage.asked(1).last().unwrap();
+        // The follower that answered last is the heir.
+        stage.say_present(0);
+        stage.replicate(&[0, 1]);
         stage.give(0, Input::Leaving);
         stage.deliver(|letter| !letter.is_replication());
         assert!(stage.leads(1));

@@ -35,7 +35,7 @@ fn a_network_commits_the_offered_load_up_to_its_capacity() {
 }
 
 #[test]
-fn back_to_back_puts_take_under_ten_messages_among_three_crash_fault_members() {
+fn back_to_back_puts_take_under_eight_messages_among_three_crash_fault_members() {
     for engine in [witan_types::EngineKind::Raft, witan_types::EngineKind::Paxos] {
         let (offered, lasts) = (Offered::OneByOne, Duration::from_secs(1));
         // With fewer cores, CPU pressure would space the blocks.
@@ -44,7 +44,7 @@ fn back_to_back_puts_take_under_ten_messages_among_three_crash_fault_members() {
         let report = run(&Scenario::of(1, 3).with(engine).foretold(prospect)).expect("it can be run");
         let work = report.work.expect("it was measured");
         assert!(report.violation.is_none() && work.transactions > 100, "{report}");
-        assert!((4..10).contains(&(work.messages / work.transactions)), "{engine}: {work:?}");
+        assert!((4..8).contains(&(work.messages / work.transactions)), "{engine}: {work:?}");
     }
 }
 

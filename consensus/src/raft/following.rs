@@ -97,13 +97,16 @@ impl Raft {
         let is_notice = entries.is_empty() && commit > self.incoming.leader_commit;
         let is_answered = self.incoming.answered.take().is_some_and(|height| height >= prev.height);
         let last = entries.last().map_or(prev.height, |block| block.header.height);
+        let has_entries = !entries.is_empty();
         for block in entries.into_iter().filter(|block| block.header.height > root.height) {
             self.receive(block);
         }
         let held = self.incoming.waiting.back().map_or(self.log.last().height, |top| top.point().height);
         self.incoming.verified = self.incoming.verified.max(last.min(held));
         self.incoming.leader_commit = self.incoming.leader_commit.max(commit);
-        self.incoming.answer_due = !(is_notice && is_answered);
+        // Entries that await validation are answered when they enter the log.
+        let is_answered_later = has_entries && self.incoming.is_waiting();
+        self.incoming.answer_due = !(is_answered_later || (is_notice && is_answered));
     }
 
     /// Tells the leader where logs may agree: at the first entry of the term that stands where they differ, or at the last

@@ -181,9 +181,11 @@ where
             self.acceptor.learn(parent);
         }
         self.inbox.raise_chosen(chosen);
+        let is_heartbeat = blocks.is_empty();
         if self.inbox.extend(self.acceptor.agreed(), blocks) < parent.height {
             self.send(from, Message::Missing(ballot, self.acceptor.agreed()));
-        } else {
+        } else if is_heartbeat || self.inbox.is_empty() {
+            // Blocks that await validation are answered when they are accepted.
             self.is_answer_due = true;
         }
         self.following = Some((from, ballot));
