@@ -15,7 +15,7 @@ FROM ?= 0.1.1
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts
+.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase
 
 ## Builds target/release/witan.
 build: install
@@ -142,6 +142,11 @@ sim-recovery:
 CONTRACT_SEEDS ?= 1..500
 sim-contracts:
 	WITAN_CONTRACT_SEEDS=$(CONTRACT_SEEDS) $(CAMPAIGN) sim_contracts::campaign -- --nocapture
+
+## The simulator with both commit protocols: THREE_PHASE_SEEDS spread over engines, reads, contracts, moves and recoveries.
+THREE_PHASE_SEEDS ?= 1..500
+sim-three-phase:
+	WITAN_THREE_PHASE_SEEDS=$(THREE_PHASE_SEEDS) $(CAMPAIGN) sim_three_phase::campaign -- --nocapture
 
 ## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
 FAILOVER_SEEDS ?= 1..3000

@@ -17,6 +17,7 @@ pub mod pbft_window;
 pub mod polls;
 pub mod primary_backup;
 pub mod raft;
+pub mod witness;
 
 use stateright::{Checker, Model};
 use std::fmt::Debug;

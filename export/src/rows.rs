@@ -145,6 +145,7 @@ impl<'a> Step<'a> {
                 Step { amount: Some(bound.to_string()), ..Step::on("atMost", key) }
             }
             Check::Balance { account, at_least } => Step::paying("balance", account, *at_least),
+            Check::ThreePhase => Step { kind: "threePhase", ..Step::default() },
         }
     }
 

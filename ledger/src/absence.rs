@@ -40,6 +40,12 @@ impl From<&IdentifiedTransaction> for Subject {
 }
 
 impl Subject {
+    /// One subject for each key, as if that were the first. Their [`searches`] cover every shard that may take part.
+    pub fn of_each_key(tx: &IdentifiedTransaction) -> Vec<Subject> {
+        let whole = Subject::from(tx);
+        keys(&tx.transaction).map(|key| Subject { first_slot: Some(slot_of(&key)), ..whole }).collect()
+    }
+
     /// Whether its expiry in this ledger's mempool rules out every group. The target of a move may have an earlier block
     /// time, but waits for the source's horizon.
     pub fn expires_everywhere<S: Store>(&self, ledger: &Ledger<S>) -> bool {

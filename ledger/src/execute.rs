@@ -1,7 +1,7 @@
 //! Block execution. Its result depends only on the previous state and the block, so every node computes the same.
 //!
-//! `block.rs` lists a block's phases. Each protocol (`two_phase`, `moves`, `expiry`, `governance`, `shards`, `epochs`)
-//! is a struct of references to the tables that it may touch, which `state.rs` hands out.
+//! `block.rs` lists a block's phases. Each protocol (`two_phase`, `witness`, `moves`, `expiry`, `governance`, `shards`,
+//! `epochs`) is a struct of references to the tables that it may touch, which `state.rs` hands out.
 
 mod block;
 pub(crate) mod contracts;
@@ -21,8 +21,10 @@ mod simulate;
 mod state;
 #[cfg(test)]
 mod tests;
+mod three_phase;
 mod two_phase;
 mod view;
+mod witness;
 
 pub use crate::model::transaction::{MAX_READ_BYTES, groups_of, keys, read_size};
 pub use block::SignatureCheck;

@@ -12,8 +12,8 @@
 //! - [`Ledger::validate`] checks a proposed block's form and time before the vote. It never reads state.
 //! - [`Ledger::execute`] applies a decided block. It yields [`Receipt`]s and the root of the state [`Tree`], which
 //!   validators sign in the block's seal. The proofs in [`portable`] lead to that seal; `witan-light` verifies them.
-//! - Cross-shard transactions use two-phase commit ([`two_phase`]) with key [`locks`]. Its messages travel in ordered,
-//!   exactly-once channels between groups, which are themselves part of the state.
+//! - Cross-shard transactions use two-phase or three-phase commit ([`two_phase`]) with key [`locks`]. Their messages
+//!   travel in ordered, exactly-once channels between groups, which are themselves part of the state.
 //! - [`contracts`] are WebAssembly modules with keys that only they write. `witan-wasm` runs them.
 //! - A [`snapshot`] holds the state at a sealed height, in parts that each verify against the seal.
 //! - The [`Mempool`] holds transactions that wait for a block. It is bounded, local to a node and not replicated.

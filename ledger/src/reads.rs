@@ -1,8 +1,8 @@
 //! Reads across shards that take no locks.
 //!
 //! A reader notes a [`Draft`] at the latest blocks of its own ledgers. It holds the values stored there, plus the prepared
-//! parts that their coordinators had committed by then. The draft waits until the participants have applied those parts,
-//! which gives them their versions, and then becomes a [`Cut`]. Freshness is the caller's task: see docs/protocol.md,
+//! parts that their coordinators had committed or precommitted by then. The draft waits until the shards have applied or
+//! dropped those parts, which gives them their versions, and then becomes a [`Cut`]. Freshness is the caller's task: see docs/protocol.md,
 //! "Strict reads".
 
 mod cut;
@@ -24,7 +24,7 @@ use std::ops::{Bound, RangeBounds as _};
 use witan_types::contract::descriptor_key_of;
 use witan_types::{Epoch, GroupId, Height, Key, TxId};
 
-/// The shards from which a node can read.
+/// The shards from which a node can read, and the root group, through whose verdicts one shard can depend on another.
 pub type Shards<'a> = BTreeMap<GroupId, ShardState<'a>>;
 
 /// A ledger after its latest block, whatever the type of its store.
@@ -109,7 +109,10 @@ impl<'a> ShardState<'a> {
         locks
     }
 
+    /// Whether this coordinator has yet to reach the block at which a transaction takes effect if it commits. Under
+    /// three-phase commit that is the precommit, since the root group may decide at any time afterwards.
     fn is_deciding(&self, id: &TxId) -> bool {
-        self.state.coordinator().get(id).is_some()
+        let ignores = self.state.group().planted.is(PlantedFault::ReadsIgnorePrecommits);
+        self.state.coordinator().get(id).is_some_and(|record| !record.is_precommitted() || ignores)
     }
 }

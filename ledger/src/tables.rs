@@ -5,6 +5,7 @@
 //! memory. No table calls a protocol.
 
 pub(crate) mod access;
+pub(crate) mod attempts;
 pub(crate) mod channels;
 pub(crate) mod configuration;
 pub(crate) mod coordinator;
@@ -21,3 +22,4 @@ pub(crate) mod reading;
 pub(crate) mod recovery;
 pub(crate) mod routes;
 pub(crate) mod tenure;
+pub(crate) mod verdicts;

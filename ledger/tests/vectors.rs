@@ -196,6 +196,63 @@ fn protocol_6_contracts() -> Vec<String> {
     ]
 }
 
+fn protocol_6_three_phase() -> Vec<String> {
+    use witan_ledger::two_phase::{
+        Attempt, AttemptRecord, CoordinatorStage, ParticipantStage, ThreePhaseMessage, VerdictRecord,
+    };
+    let (coordinator, participants) = (GroupId(1), || vec![GroupId(2), GroupId(4)]);
+    let attempt = || Attempt {
+        id: TxId(Hash([7; 32])),
+        number: 2,
+        coordinator,
+        participants: participants(),
+        has_reads: true,
+    };
+    let (case, commits, height) = (attempt().case(), true, 9);
+    let step = |name, message| line(name, &Message::ThreePhase(message));
+    let (is_precommitted, has_appealed, has_verdict, appeal_at_ms) = (true, false, false, Some(8));
+    let (appellant, unsent, unconfirmed) = (GroupId(2), vec![coordinator], participants());
+    vec![
+        line("check-three-phase", &Check::ThreePhase),
+        step("three-phase-precommit", ThreePhaseMessage::Precommit(case)),
+        step("three-phase-acknowledge", ThreePhaseMessage::Acknowledge(case)),
+        step("three-phase-appeal", ThreePhaseMessage::Appeal { attempt: attempt(), commits }),
+        step("three-phase-postponed", ThreePhaseMessage::Postponed { case, behind: GroupId(2) }),
+        step("three-phase-verdict", ThreePhaseMessage::Verdict { attempt: attempt(), commits }),
+        step("three-phase-decline", ThreePhaseMessage::Decline(case)),
+        step("three-phase-confirm", ThreePhaseMessage::Confirm { case, has_ended: true }),
+        line(
+            "stage-precommitted",
+            &CoordinatorStage::Precommitted { taken_at_ms: 8, votes: Vec::new(), awaited: participants() },
+        ),
+        line("stage-ended", &ParticipantStage::Ended { commits, has_reads: false, height }),
+        line(
+            "attempt-record",
+            &AttemptRecord {
+                attempt: attempt(),
+                is_precommitted,
+                has_appealed,
+                has_verdict,
+                postponed_for: Some(GroupId(2)),
+                appeal_at_ms,
+                height,
+            },
+        ),
+        line(
+            "verdict-record",
+            &VerdictRecord {
+                attempt: attempt(),
+                appellant,
+                commits,
+                is_final: true,
+                height,
+                unsent,
+                unconfirmed,
+            },
+        ),
+    ]
+}
+
 fn protocol_6_force() -> Vec<String> {
     let force = |value| Op::Force { key: "k".into(), value };
     let (contract, admin) = (Account(PublicKey([2; 32])), Some(Account(PublicKey([1; 32]))));
@@ -248,6 +305,7 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         &protocol_6(),
         &protocol_6_contracts(),
         &protocol_6_force(),
+        &protocol_6_three_phase(),
     ]
     .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");

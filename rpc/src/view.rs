@@ -68,7 +68,7 @@ pub use state::{
 };
 pub use transaction::{
     BatchAnswer, BatchItem, Phase, PhaseView, PreparedView, ReadView, TransactionResult, TransactionState,
-    TxStatusView,
+    TxStatusView, WitnessView,
 };
 pub use write_rules::{WriteRuleList, WriteRuleView};
 

@@ -21,6 +21,7 @@ mod sim_pruning;
 mod sim_reads;
 mod sim_recovery;
 mod sim_slow_leader;
+mod sim_three_phase;
 mod sim_window;
 
 /// The binary's allocator. Simulated runs allocate for every message.

@@ -3,7 +3,7 @@
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use witan_testnet::scenario::{Outcome, Scenario, Verdict, simulate};
+use witan_testnet::scenario::{Outcome, Scenario, Script, Verdict, simulate};
 
 /// Every file of the gallery.
 fn gallery() -> Vec<PathBuf> {
@@ -15,21 +15,21 @@ fn gallery() -> Vec<PathBuf> {
 }
 
 /// Runs scenarios on all cores.
-fn verdicts(scenarios: Vec<Scenario>) -> Vec<Verdict> {
+fn verdicts(scenarios: Vec<Script>) -> Vec<Verdict> {
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
     let (waiting, verdicts) = (Mutex::new(scenarios.into_iter()), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
                 let next = || waiting.lock().unwrap().next();
-                for scenario in std::iter::from_fn(next) {
+                for script in std::iter::from_fn(next) {
                     let started = std::time::Instant::now();
-                    let verdict = simulate(&scenario).unwrap();
+                    let verdict = script.simulate().unwrap();
                     println!(
                         "{:>6} ms  {} {}",
                         started.elapsed().as_millis(),
                         verdict.outcome,
-                        scenario.name
+                        script.scenario.name
                     );
                     verdicts.lock().unwrap().push(verdict);
                 }
@@ -43,7 +43,7 @@ fn verdicts(scenarios: Vec<Scenario>) -> Vec<Verdict> {
 fn every_gallery_scenario_reaches_its_expected_verdict() {
     let files = gallery();
     assert!(files.len() >= 15, "{} files", files.len());
-    let scenarios: Vec<Scenario> = files.iter().map(|file| Scenario::open(file).unwrap()).collect();
+    let scenarios: Vec<Script> = files.iter().map(|file| Script::open(file).unwrap()).collect();
     let verdicts = verdicts(scenarios);
     assert_eq!(verdicts.len(), files.len(), "every file of the folder runs");
     let bad: Vec<String> =
@@ -70,6 +70,15 @@ fn scenarios_exercise_the_behaviour_that_they_describe() {
         !twin.timeline.last().unwrap().text.contains("no equivocation reports")
     };
     assert!((1..=10).any(is_found_out), "somebody hears both of who contradicts itself, sooner or later");
+}
+
+#[test]
+fn the_outage_of_a_coordinator_blocks_only_two_phase_commit() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/coordinator-outage.toml");
+    let note = Script::open(&path).unwrap().simulate().unwrap().timeline.pop().unwrap().text;
+    let seconds: Vec<u64> =
+        note.split(' ').filter_map(|word| word.parse().ok()).map(|ms: u64| ms / 1_000).collect();
+    assert!(matches!(seconds[..], [two_phase, 10] if two_phase >= 20), "{note}");
 }
 
 /// A gallery file with some text replaced, so that its expectation is wrong.

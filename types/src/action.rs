@@ -33,6 +33,8 @@ pub const BUDGET_PROTOCOL: u32 = 6;
 pub const CONTRACTS_PROTOCOL: u32 = 6;
 /// The protocol version that introduced forced writes.
 pub const FORCE_PROTOCOL: u32 = 6;
+/// The protocol version that introduced three-phase commit.
+pub const THREE_PHASE_PROTOCOL: u32 = 6;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.

@@ -1,7 +1,9 @@
 //! Transactions: what clients sign.
 
 use crate::account::Account;
-use crate::action::{CONTRACTS_PROTOCOL, FIRST_PROTOCOL, FORCE_PROTOCOL, LEASES_PROTOCOL};
+use crate::action::{
+    CONTRACTS_PROTOCOL, FIRST_PROTOCOL, FORCE_PROTOCOL, LEASES_PROTOCOL, THREE_PHASE_PROTOCOL,
+};
 use crate::change::Change;
 use crate::codec::{Wire, bounded, bounded_bytes};
 use crate::contract::{self, MAX_CODE_BYTES, MAX_CONTRACT_OPS, MAX_FUEL, MAX_INPUT_BYTES, MAX_METHOD_BYTES};
@@ -115,10 +117,13 @@ pub enum Check {
         /// The highest value that passes.
         bound: i128,
     },
+    /// Always passes, and selects three-phase commit if the transaction spans shards. Its other shards then release their
+    /// locks even while the coordinator's shard is down.
+    ThreePhase,
 }
 
 impl Check {
-    /// The key that the check reads.
+    /// The key that the check reads. [`Check::ThreePhase`] reads none, and returns the empty key.
     pub fn key(&self) -> Cow<'_, Key> {
         match self {
             Check::Absent { key }
@@ -128,6 +133,7 @@ impl Check {
             | Check::AtLeast { key, .. }
             | Check::AtMost { key, .. } => Cow::Borrowed(key),
             Check::Balance { account, .. } => Cow::Owned(Key::balance_of(account)),
+            Check::ThreePhase => Cow::Owned(Key(Vec::new())),
         }
     }
 }
@@ -406,6 +412,16 @@ impl Transaction {
         borsh::object_length(self).unwrap_or(usize::MAX).saturating_add(SIGNATURE_BYTES)
     }
 
+    /// Whether it uses three-phase commit if it spans shards.
+    pub fn is_three_phase(&self) -> bool {
+        self.checks.iter().any(|check| matches!(check, Check::ThreePhase))
+    }
+
+    /// The checks that read a key.
+    pub fn conditions(&self) -> impl Iterator<Item = &Check> {
+        self.checks.iter().filter(|check| !matches!(check, Check::ThreePhase))
+    }
+
     /// The change that it approves, if that is all it does.
     pub fn approves(&self) -> Option<&Change> {
         match self.ops.as_slice() {
@@ -436,6 +452,7 @@ impl Transaction {
             Check::Absent { .. } | Check::Exists { .. } | Check::Value { .. } => FIRST_PROTOCOL,
             Check::Version { .. } | Check::Balance { .. } => FIRST_PROTOCOL,
             Check::AtLeast { .. } | Check::AtMost { .. } => LEASES_PROTOCOL,
+            Check::ThreePhase => THREE_PHASE_PROTOCOL,
         };
         let of_action = self.action().map_or(FIRST_PROTOCOL, crate::Action::protocol);
         self.ops.iter().map(of_op).chain(self.checks.iter().map(of_check)).fold(of_action, u32::max)
@@ -525,7 +542,7 @@ fn check_check(check: &Check) -> Result<(), TransactionError> {
         | Check::AtLeast { key, .. }
         | Check::AtMost { key, .. } => usable(key),
         Check::Value { key, value } => usable(key).and(value_length(value)),
-        Check::Balance { .. } => Ok(()),
+        Check::Balance { .. } | Check::ThreePhase => Ok(()),
     }
 }
 

@@ -9,6 +9,7 @@ mod workload;
 
 use crate::commands::testnet::{interrupted, with_bad_lines};
 use crate::commands::text;
+use crate::commands::tx::Commit;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
@@ -37,6 +38,7 @@ Example:
   witan bench --workload strict-read -n 4 -e hotstuff
   witan bench -s 1,8
   witan bench -s 1,2,4,8 --across 0,10,50,100
+  witan bench -s 2 --across 100 --commit two-phase,three-phase
   witan bench -n 1 --calls
   witan bench --flood --for 60s
   witan bench -n 7 --json > bench.json
@@ -121,6 +123,16 @@ pub(crate) struct Args {
     /// Measure cross-shard cost, with these percentages of transactions spanning two shards
     #[arg(long, value_delimiter = ',', value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     across: Vec<u32>,
+    /// Commit protocols to measure with --across: two-phase, three-phase
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "two-phase",
+        value_name = "PROTOCOL",
+        hide_possible_values = true,
+        requires = "across"
+    )]
+    commit: Vec<Commit>,
     /// Transactions per throughput measurement of --across
     #[arg(long, default_value_t = 8_000, value_name = "COUNT")]
     transactions: usize,
@@ -292,7 +304,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
     let mut reports = Vec::new();
     for engine in args.engines() {
-        for shards in &args.shards {
+        for (shards, commit) in
+            args.shards.iter().flat_map(|shards| args.commit.iter().map(move |commit| (shards, *commit)))
+        {
             let mut timed = false;
             for share in args.across.iter().filter(|share| *shards > 1 || **share == 0) {
                 let samples = if timed { 0 } else { args.samples };
@@ -307,7 +321,9 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
                         samples,
                         seed: args.seed,
                     };
-                    bench::run_across(&plan).await.map_err(CliError::failed)
+                    bench::run_across_under(&plan, commit == Commit::ThreePhase)
+                        .await
+                        .map_err(CliError::failed)
                 };
                 context.output.note(&format!("{}: {shards} shards, {share}% cross-shard", engine.label()));
                 reports.push(on_a_network(args, spec, context, measured).await?);

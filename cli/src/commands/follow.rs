@@ -120,6 +120,7 @@ fn describe_status(status: &TxStatusView) -> String {
     if let (Some(group), Some(height)) = (status.group, status.height) {
         text += &format!(" in block {height} of group {group}");
     }
+    text += &super::outcome::describe_witness(status);
     if status.sealed {
         text += ", sealed";
     }

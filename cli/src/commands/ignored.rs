@@ -9,7 +9,7 @@ use witan_node::config::{ENVIRONMENT_PREFIX, is_setting_variable, similar_variab
 /// The flags that select a node or connect to it. A trailing `*` matches any ending.
 const RPC: &str = "rpc*";
 /// The flags with which `witan tx` builds and submits a transaction.
-const SUBMITTING: &[&str] = &["check", "expires", "wait", "dry-run"];
+const SUBMITTING: &[&str] = &["check", "commit", "expires", "wait", "dry-run"];
 
 /// Commands, subcommands included, with the inherited flags that they do not use.
 const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
@@ -24,8 +24,9 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["testnet keys", "testnet logs", "testnet run", "testnet saved"], &["rpc-token"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
     (&["tx watch", "tx list"], SUBMITTING),
-    (&["tx status"], &["from", "check", "expires", "dry-run"]),
+    (&["tx status"], &["from", "check", "commit", "expires", "dry-run"]),
     (&["tx watch"], &["from"]),
+    (&["tx approve", "tx force"], &["commit"]),
     (&["tx list", "state account"], &["hex"]),
     (&["state watch"], &["at"]),
     (&["chain config", "chain evidence", "chain upgrade", "chain signers", "chain followers"], &["group"]),

@@ -1,7 +1,9 @@
 //! A transaction's outcome as text.
 
 use crate::commands::text;
-use witan_rpc::{FailedCall, Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView};
+use witan_rpc::{
+    FailedCall, Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView, WitnessView,
+};
 use witan_types::contract::{CallCause, result_owner};
 
 /// One line on what became of it, and one for each read.
@@ -13,6 +15,7 @@ pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     if let (Some(group), Some(height)) = (status.group, status.height) {
         text += &format!(" in block {height} of group {group}");
     }
+    text += &describe_witness(status);
     if status.sealed {
         text += ", sealed";
     }
@@ -37,6 +40,17 @@ pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     }
     text.extend(status.result.as_ref().map(|result| describe_calls(result, hex)));
     text
+}
+
+/// The end of the first line, if the outcome does not come from the coordinator.
+pub(super) fn describe_witness(status: &TxStatusView) -> String {
+    let Some(WitnessView { outcome, group, height }) = status.witness else { return String::new() };
+    let source = format!("according to block {height} of group {group}");
+    if status.status == outcome {
+        format!(" {source}; the coordinator's receipt is not available yet")
+    } else {
+        format!(": {} {source}, but only the coordinator has its results", outcome.name())
+    }
 }
 
 /// Whether a read carries the result of a contract op, which [`describe_calls`] shows instead.
@@ -93,11 +107,13 @@ fn describe_phase(phase: &PhaseView) -> String {
         Phase::Committed => ("committed", "as the coordinator"),
         Phase::Failed => ("failed", "no effect in any group"),
         Phase::Aborted => ("aborted", "no effect in any group"),
-        Phase::Asked => ("asked", "no vote yet"),
+        Phase::Asked => ("asked", "this node knows of no vote yet"),
         Phase::Prepared => ("prepared", "its keys are locked until the decision"),
         Phase::Refused => ("refused", "nothing is locked"),
         Phase::Applied => ("applied", "visible"),
         Phase::Released => ("released", "nothing is locked"),
+        Phase::Precommitted => ("precommitted", "its keys are locked until the decision reaches it"),
+        Phase::Appealed => ("appealed", "its keys are locked until the root group decides"),
     };
     let block = phase.height.map_or(String::new(), |height| format!(" in block {height}"));
     format!("{did}{block} ({means})")

@@ -3,18 +3,16 @@
 use crate::error::CliError;
 use crate::output::{Output, Shade};
 use std::path::Path;
-use witan_testnet::scenario::{Outcome, Scenario, Staged, Verdict};
+use witan_testnet::scenario::{Outcome, Scenario, Script, Staged, Verdict};
 
 /// Reads a scenario, with another seed if one is given.
 ///
 /// # Errors
 /// What is wrong with the file, and where.
-pub(super) fn open(file: &Path, seed: Option<u64>) -> Result<Scenario, CliError> {
-    let scenario = Scenario::open(file).map_err(|error| CliError::Usage(error.to_string()))?;
-    Ok(match seed {
-        Some(seed) => scenario.seeded(seed),
-        None => scenario,
-    })
+pub(super) fn open(file: &Path, seed: Option<u64>) -> Result<Script, CliError> {
+    let mut script = Script::open(file).map_err(|error| CliError::Usage(error.to_string()))?;
+    script.scenario.seed = seed.unwrap_or(script.scenario.seed);
+    Ok(script)
 }
 
 /// Says what is about to go wrong, and what theory expects.

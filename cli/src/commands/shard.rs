@@ -172,12 +172,16 @@ async fn locks(contact: &Contact, group: GroupId, limit: usize) -> Result<LockPa
 }
 
 fn show_locks(mut page: LockPage, hex: bool, context: &Context) -> Result<(), CliError> {
-    let mut table = Table::new(["KEY", "MODE", "SINCE BLOCK", "TRANSACTION"]);
+    let has_phases = page.items.iter().any(|lock| lock.phase.is_some());
+    let mut table = Table::new(
+        ["KEY", "MODE", "SINCE BLOCK", "TRANSACTION"].into_iter().chain(has_phases.then_some("THREE-PHASE")),
+    );
     for lock in &page.items {
         let delta = lock.delta.as_ref().map_or(String::new(), |delta| format!(" {delta}"));
         let mode = format!("{}{delta}", lock.mode.name());
         let since = lock.since_height.to_string();
-        table.row([text::show(&lock.key, hex), mode, since, lock.tx_id.to_string()]);
+        let phase = has_phases.then(|| lock.phase.map_or("-", |phase| phase.name()).to_owned());
+        table.row([text::show(&lock.key, hex), mode, since, lock.tx_id.to_string()].into_iter().chain(phase));
     }
     if !context.output.is_json() {
         let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };

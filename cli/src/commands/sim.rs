@@ -12,7 +12,6 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use witan_testnet::scenario::simulate;
 use witan_testnet::sim::{Attacks, Plan, Report, Scenario, Signatures, Total, run_all};
 use witan_types::{EngineKind, GroupId};
 
@@ -70,7 +69,7 @@ struct RunArgs {
         value_name = "FILE",
         conflicts_with_all = [
             "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
-            "recover", "reads", "contracts", "seeds", "time", "byzantine", "signatures"
+            "recover", "reads", "contracts", "three_phase", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -110,6 +109,9 @@ struct RunArgs {
     /// Also deploy, call and upgrade contracts; implies --epochs, two shards and, without --recover, --reads
     #[arg(long)]
     contracts: bool,
+    /// Commit half of the transactions in three phases, and also stall whole groups; implies --epochs and two shards
+    #[arg(long)]
+    three_phase: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -197,6 +199,7 @@ impl RunArgs {
         let scenario = if self.recover { scenario.with_recoveries() } else { scenario };
         let scenario = if self.reads { scenario.with_reads() } else { scenario };
         let scenario = if self.contracts { scenario.with_contracts() } else { scenario };
+        let scenario = if self.three_phase { scenario.with_three_phase() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 
@@ -259,9 +262,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 
 /// Runs a scenario.
 fn play(file: &Path, seed: Option<u64>, context: &Context) -> Result<(), CliError> {
-    let scenario = scenario::open(file, seed)?;
-    scenario::announce(&scenario, context.output);
-    let verdict = simulate(&scenario).map_err(|error| CliError::Usage(error.to_string()))?;
+    let script = scenario::open(file, seed)?;
+    scenario::announce(&script.scenario, context.output);
+    let verdict = script.simulate().map_err(|error| CliError::Usage(error.to_string()))?;
     if !context.output.is_json() {
         verdict.timeline.iter().for_each(|note| context.output.text(&note.to_string()));
     }

@@ -4,9 +4,9 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::time::Duration;
-use witan_rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait};
+use witan_rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait, WitnessView};
 use witan_testnet::unix_ms;
-use witan_types::SignedTransaction;
+use witan_types::{SignedTransaction, TxId};
 
 /// How long a transaction may take before the user is told why: several times what a network at work needs.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -51,6 +51,10 @@ async fn obstacle(client: &Client) -> Option<String> {
     explanation.findings.into_iter().next().map(|finding| finding.text)
 }
 
+async fn witness(client: &Client, id: TxId) -> Option<WitnessView> {
+    tokio::time::timeout(ANSWER_TIMEOUT, client.transaction(id)).await.ok()?.ok()?.witness
+}
+
 /// Whether a transaction may have committed, or still may, after its only submission failed with this error.
 fn may_take_effect(error: &ClientError) -> bool {
     match error {
@@ -66,13 +70,20 @@ struct Unfinished<'a> {
     signed: &'a SignedTransaction,
     /// What keeps the network from committing it, if it waits in one.
     obstacle: Option<String>,
+    /// The outcome, if a witness of three-phase commit knows it.
+    witness: Option<WitnessView>,
 }
 
 impl<'a> Unfinished<'a> {
     async fn new(error: ClientError, signed: &'a SignedTransaction, client: &Client) -> Unfinished<'a> {
         let waits = matches!(error, ClientError::Rpc(RpcError::WaitTimeout { .. }));
         let obstacle = if waits { obstacle(client).await } else { None };
-        Unfinished { error, signed, obstacle }
+        let witness = if waits && signed.transaction.is_three_phase() {
+            witness(client, signed.id()).await
+        } else {
+            None
+        };
+        Unfinished { error, signed, obstacle, witness }
     }
 
     fn is_open(&self) -> bool {
@@ -91,6 +102,7 @@ impl<'a> Unfinished<'a> {
             "txId": self.signed.id().to_string(),
             "mayStillCommit": self.is_open(),
             "obstacle": self.obstacle,
+            "witness": self.witness,
         });
         context.output.result(&document, String::new);
         CliError::Exit(1)
@@ -105,6 +117,9 @@ impl<'a> Unfinished<'a> {
         };
         let obstacle = self.obstacle.as_ref().map_or(String::new(), |text| format!(" {text}"));
         let prospect = match status {
+            _ if self.witness.is_some_and(|it| it.outcome == TransactionState::Committed) => {
+                " It has committed, but only the coordinator has its receipt."
+            }
             TransactionState::Accepted if self.signed.transaction.expires_at_ms < unix_ms() => {
                 " It has expired, so it can commit only in a block created before its expiry."
             }
@@ -125,7 +140,6 @@ impl<'a> Unfinished<'a> {
 mod tests {
     use super::*;
     use witan_rpc::{NotReady, Rejection};
-    use witan_types::TxId;
 
     #[test]
     fn only_an_error_that_rules_out_a_commit_is_reported_as_final() {

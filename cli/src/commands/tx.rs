@@ -35,6 +35,7 @@ Example:
   witan tx put greeting hi --check greeting=value:hello    Compare and set
   witan tx add hits 1 --wait applied                       Wait until the change is visible in every group
   witan tx transfer --from 1 --to 2 --amount 5
+  witan tx transfer --to 2 --amount 5 --commit three-phase Other shards unlock even if the coordinator's fails
   witan tx transfer --to witan1... --amount 5 --dry-run    Preview the result without submitting
   witan tx send --file ops.json
   witan tx approve --set idleIntervalMs=2000
@@ -206,6 +207,9 @@ pub(crate) struct Options {
     /// Precondition, such as key=absent; repeatable. `witan tx --help` lists the forms
     #[arg(long, global = true, value_name = "CHECK")]
     check: Vec<String>,
+    /// Protocol for a transaction that spans shards
+    #[arg(long, global = true, default_value = "two-phase", value_name = "PROTOCOL")]
+    commit: Commit,
     /// Time until the transaction expires; the default is shortened if the network allows less
     #[arg(long, global = true, default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     expires: Duration,
@@ -218,6 +222,15 @@ pub(crate) struct Options {
     /// Read and print keys and values as hex
     #[arg(long, global = true)]
     pub(super) hex: bool,
+}
+
+/// The protocols for a transaction that spans shards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
+pub(crate) enum Commit {
+    /// Keys stay locked while the coordinator's shard is down
+    TwoPhase,
+    /// Slower, but the other shards then release their locks
+    ThreePhase,
 }
 
 /// The steps of the wait ladder.
@@ -322,7 +335,8 @@ impl Options {
         let parse = |argument: &String| {
             check::parse(&check::with_address(argument, context)?, self.hex).map_err(CliError::Usage)
         };
-        self.check.iter().map(parse).collect()
+        let protocol = (self.commit == Commit::ThreePhase).then_some(Ok(Check::ThreePhase));
+        self.check.iter().map(parse).chain(protocol).collect()
     }
 }
 
@@ -337,6 +351,10 @@ impl Args {
             transaction.ops = self.what.ops(hex, context)?;
         }
         transaction.checks.extend(self.options.checks(context)?);
+        // These never span shards, and allow no checks.
+        if matches!(self.what, What::Approve(_) | What::Force(_)) {
+            transaction.checks.retain(|check| *check != Check::ThreePhase);
+        }
         Ok(open_withdrawals)
     }
 }
@@ -400,7 +418,7 @@ fn report(
         }
     }
     context.output.result(&document, || text);
-    match (status.status, options.wait) {
+    match (status.witness.map_or(status.status, |witness| witness.outcome), options.wait) {
         (TransactionState::Committed, _) => Ok(()),
         // The user did not want to know more.
         (TransactionState::Accepted | TransactionState::Pending, WaitFor::Accepted) => Ok(()),

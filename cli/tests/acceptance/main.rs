@@ -73,6 +73,7 @@ mod state_sync;
 mod stranger;
 mod submissions;
 mod subscriptions;
+mod three_phase;
 mod tokens;
 mod traffic;
 mod wait;

@@ -85,6 +85,7 @@ class EncodingTest(unittest.TestCase):
         for name, codec, value in [
             ("check-at-least", check, witan.AtLeast("key", -7)),
             ("check-at-most", check, witan.AtMost("key", 7)),
+            ("check-three-phase", check, witan.ThreePhase()),
             ("op-put-expiring", op, witan.PutExpiring("key", "a", ttl_ms=5000)),
             ("op-renew", op, witan.Renew("key", ttl_ms=5000)),
             ("op-add-bounded", op, witan.AddBounded("key", -1, min=0, max=9)),

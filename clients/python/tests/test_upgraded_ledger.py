@@ -68,6 +68,17 @@ class UpgradedLedgerTest(WithUpgradedNetwork):
             statuses.append(proved.status)
         self.assertCountEqual(statuses, ["failed", "aborted"])
 
+    def test_three_phase_commit_is_signed_applied_and_proved(self):
+        client, keys = self.client(), self.key_per_shard("three/")
+        signed = client.sign([Add(key, 1) for key in keys], commit="three-phase")
+        self.assertEqual(signed.transaction.checks, (witan.ThreePhase(),))
+        self.assertEqual(client.prove_outcome(client.submit(signed).tx_id).status, "committed")
+        checks = [AtMost(keys[1], 0)]
+        error = self.failure(client.transact, [Add(keys[0], 1)], checks=checks, commit="three-phase")
+        self.assertEqual((error.check, [client.get(key).value for key in keys]), (checks[0], [1, 1]))
+        with self.assertRaisesRegex(ValueError, "two-phase, three-phase"):
+            client.sign([Add(keys[0], 1)], commit="3pc")
+
     def test_a_reverse_scan_covers_all_pages_and_shards(self):
         client, prefixes = self.client(), self.key_per_shard("scan/")
         for prefix in prefixes:

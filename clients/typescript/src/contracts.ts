@@ -9,13 +9,15 @@ import { TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import { type Nodes, clientsOf, fromAnyNode } from "./requests.js";
 import { type CallView, ERROR_CODES, type FailedCall } from "./rpc-types.js";
-import type { CheckInput, OpInput, Text, Whole } from "./transaction.js";
+import { type CheckInput, type CommitProtocol, type OpInput, type Text, type Whole, commitChecks } from "./transaction.js";
 import { UpdateFailedError } from "./update.js";
 import { randomSalt } from "./whole.js";
 import { WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
 
 export interface CommitOptions extends WriterOptions {
   checks?: CheckInput[];
+  /** Default: `two-phase`. */
+  commit?: CommitProtocol;
   /** The stage to wait for. Default: `applied`. */
   wait?: "committed" | "sealed" | "applied";
 }
@@ -74,7 +76,7 @@ export class CallFailedError extends Error {
   }
 }
 
-const COMMIT_OPTIONS = [...WRITER_OPTIONS, "checks", "wait"];
+const COMMIT_OPTIONS = [...WRITER_OPTIONS, "checks", "commit", "wait"];
 
 /**
  * Signs and commits any ops as one transaction, and estimates the `fuel` and `withdraw` that they leave unset. Throws a
@@ -82,9 +84,9 @@ const COMMIT_OPTIONS = [...WRITER_OPTIONS, "checks", "wait"];
  */
 export async function commit(nodes: Nodes, options: CommitOptions, ops: OpInput[]): Promise<Committed> {
   rejectUnknownFields(options, COMMIT_OPTIONS, "commit options");
-  const { checks = [], wait = "applied", ...ofWriter } = options;
+  const { checks = [], commit: protocol, wait = "applied", ...ofWriter } = options;
   if (!["committed", "sealed", "applied"].includes(wait)) throw new RangeError("wait must be committed, sealed or applied");
-  const outcome = await new Writer(nodes, ofWriter).send(checks, ops, wait).catch((error: unknown) => {
+  const outcome = await new Writer(nodes, ofWriter).send([...checks, ...commitChecks(protocol)], ops, wait).catch((error: unknown) => {
     const failedCall = error instanceof UpdateFailedError && error.outcome.result?.failedCall;
     throw failedCall ? new CallFailedError(failedCall, error.outcome) : error;
   });

@@ -59,6 +59,7 @@ export {
 } from "./subscription.js";
 export {
   type CheckInput,
+  type CommitProtocol,
   type OpInput,
   type Signed,
   type Text,

@@ -1254,6 +1254,10 @@ export type LockView = {
   key: Bytes;
   /** The lock's mode. */
   mode: LockMode;
+  /**
+   * Under three-phase commit: `prepared`, `precommitted` or `appealed`. A coordinator has none before its precommit.
+   */
+  phase?: Phase | null;
   /** The height at which the transaction started in this group. */
   sinceHeight: number;
   /** The transaction. */
@@ -1526,8 +1530,8 @@ export type PeerView = {
   version?: string | null;
 };
 
-/** A phase of two-phase commit in one group. The coordinator is the group that owns the transaction's first key. */
-export type Phase = "pending" | "committed" | "failed" | "aborted" | "asked" | "prepared" | "refused" | "applied" | "released";
+/** A phase of a cross-shard commit in one group. The coordinator is the group that owns the transaction's first key. */
+export type Phase = "pending" | "committed" | "failed" | "aborted" | "asked" | "prepared" | "refused" | "applied" | "released" | "precommitted" | "appealed";
 
 /** The phase of a cross-shard transaction in one group. */
 export type PhaseView = {
@@ -2060,6 +2064,8 @@ export type TransactionCheck = {
   check: "atMost";
   /** The key. */
   key: Bytes;
+} | {
+  check: "threePhase";
 };
 
 /** An event of `tx_subscribe`. */
@@ -2231,6 +2237,11 @@ export type TxStatusView = {
   status: TransactionState;
   /** Its id. */
   txId: TxId;
+  /**
+   * The outcome of a three-phase transaction, while it is known only from another group than its coordinator. There is
+   * then no `height`, and a commit with gets or contract ops stays `pending` until its results are known.
+   */
+  witness?: WitnessView | null;
 };
 
 /** A transaction without its signature. */
@@ -2331,6 +2342,16 @@ export type VersionView = {
 
 /** The stage that a submission waits for. Each stage includes the earlier ones. */
 export type Wait = "accepted" | "committed" | "sealed" | "applied";
+
+/** A group that knows a three-phase transaction's outcome. */
+export type WitnessView = {
+  /** The root group, or a participant. */
+  group: GroupId;
+  /** The block in which it decided or applied the outcome. */
+  height: number;
+  /** `committed` or `aborted`. */
+  outcome: TransactionState;
+};
 
 /** The result of `chain_listWriteRules`. */
 export type WriteRuleList = {

@@ -40,7 +40,17 @@ export type CheckInput =
   | { check: "version"; key: Text; version: Whole }
   | { check: "balance"; account: string; atLeast: Whole }
   | { check: "atLeast"; key: Text; bound: Whole }
-  | { check: "atMost"; key: Text; bound: Whole };
+  | { check: "atMost"; key: Text; bound: Whole }
+  | { check: "threePhase" };
+
+/** The protocol of a transaction that spans shards. Under `three-phase`, no key stays locked while the coordinator's shard is down. */
+export type CommitProtocol = "two-phase" | "three-phase";
+
+/** The checks that select a commit protocol. */
+export function commitChecks(commit: CommitProtocol = "two-phase"): CheckInput[] {
+  if (!["two-phase", "three-phase"].includes(commit)) throw new RangeError("commit must be two-phase or three-phase");
+  return commit === "three-phase" ? [{ check: "threePhase" }] : [];
+}
 
 /** One step of a transaction. */
 export type OpInput =
@@ -64,6 +74,8 @@ export interface TransactionInput {
   ops: OpInput[];
   /** What must hold before. */
   checks?: CheckInput[];
+  /** Default: `two-phase`. */
+  commit?: CommitProtocol;
   /** Void in blocks whose time is above this, Unix milliseconds; a minute from now if absent. */
   expiresAtMs?: Whole;
   /** Tells apart two transactions that want the same; drawn at random if absent. */
@@ -74,13 +86,13 @@ export interface TransactionInput {
 const DEFAULT_LIFETIME_MS = 60_000;
 
 /** A transaction ready to be signed. Throws a `TypeError` or `RangeError` that says which rule it breaks. */
-export function transaction(input: TransactionInput): Transaction {
+export function transaction({ commit, ...input }: TransactionInput): Transaction {
   const built: Transaction = {
     chain: fixedBytes(input.chain, 32, "chain"),
     signer: input.signer,
     salt: whole(input.salt ?? randomSalt(), "salt"),
     expiresAtMs: whole(input.expiresAtMs ?? Date.now() + DEFAULT_LIFETIME_MS, "expiresAtMs"),
-    checks: (input.checks ?? []).map(buildCheck),
+    checks: [...(input.checks ?? []), ...commitChecks(commit)].map(buildCheck),
     ops: input.ops.map(buildOp),
   };
   rejectDroppedFields(input, built, "transaction");
@@ -103,6 +115,8 @@ function buildCheck(input: CheckInput): Check {
       return { check: input.check, key: textBytes(input.key), bound: whole(input.bound, "bound") };
     case "balance":
       return { check: input.check, account: input.account, atLeast: whole(input.atLeast, "atLeast") };
+    case "threePhase":
+      return { check: input.check };
     default:
       throw new TypeError(`unknown check: ${shown(input)}`);
   }

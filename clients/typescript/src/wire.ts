@@ -170,6 +170,7 @@ export const check = choice("check", {
   balance: { account, atLeast: u128 },
   atLeast: { key, bound: i128 },
   atMost: { key, bound: i128 },
+  threePhase: {},
 });
 const input = bytes(MAX_INPUT_BYTES);
 const installation = { code: bytes(MAX_CODE_BYTES), admin: option(account), input, fuel: u64 };

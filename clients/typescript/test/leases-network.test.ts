@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { type Answer, type CheckInput, type OpInput, LeaseLostError, SecretKey } from "../dist/index.js";
-import { deletePrefix, holder, lock, sign, submit, transaction, tryLock, update, utf8 } from "../dist/index.js";
+import { commit, deletePrefix, holder, lock, sign, submit, transaction, tryLock, update, utf8 } from "../dist/index.js";
 import { keyIn, startNetwork } from "./network.js";
 import { WITHOUT_TESTNET } from "./support.js";
 
@@ -64,6 +64,16 @@ test("protocol version 5 on a network", { skip: WITHOUT_TESTNET }, async (t) => 
       statuses.push(status);
     }
     assert.deepEqual(statuses.sort(), ["aborted", "failed"]);
+  });
+
+  await t.test("three-phase commit is signed, applied and proved", async () => {
+    const ops: OpInput[] = [{ op: "add", key: await keyIn(client, 1, "three"), delta: 1 }, { op: "add", key: await keyIn(client, 2, "three"), delta: 1 }];
+    const input = { chain, signer: signer.address, ops };
+    assert.deepEqual(transaction({ ...input, commit: "three-phase" }).checks, [{ check: "threePhase" }]);
+    assert.throws(() => transaction({ ...input, commit: "3pc" as "two-phase" }), /two-phase or three-phase/);
+    assert.equal((await send([{ check: "threePhase" }], ...ops)).status, "committed");
+    const { outcome } = await commit(nodes, { ...account, commit: "three-phase" }, ops);
+    assert.deepEqual([outcome.status, outcome.phases?.length], ["committed", 2]);
   });
 
   await t.test("a waiter takes over an expired lock, and the stale guard fails in another shard", async (t) => {

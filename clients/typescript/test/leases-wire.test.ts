@@ -23,6 +23,7 @@ test("the encodings match ledger/vectors.txt in both directions", () => {
   const [key, value, prefix, account] = [text("key"), text("a"), text("app/"), addressOf(new Uint8Array(32).fill(1))];
   same(vector("check-at-least"), wire.check, { check: "atLeast", key, bound: -7n });
   same(vector("check-at-most"), wire.check, { check: "atMost", key, bound: 7n });
+  same(vector("check-three-phase"), wire.check, { check: "threePhase" });
   same(vector("op-put-expiring"), wire.op, { op: "put", key, value, ttlMs: 5_000n });
   same(vector("op-renew"), wire.op, { op: "renew", key, ttlMs: 5_000n });
   same(vector("op-add-bounded"), wire.op, { op: "add", key, delta: -1n, min: 0n, max: 9n });

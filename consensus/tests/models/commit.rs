@@ -1,7 +1,8 @@
 //! Two-phase and three-phase commit with two participants that have voted yes, when the coordinator becomes unreachable.
 //!
 //! The participants then run the termination protocol with those that they reach (Skeen, "Nonblocking Commit Protocols",
-//! SIGMOD 1981). Three-phase commit always terminates, but splits under a partition. Two-phase commit, which Witan uses, waits.
+//! SIGMOD 1981). Three-phase commit always terminates, but splits under a partition. Two-phase commit waits.
+//! [`witness`](super::witness) has the form of three-phase commit that Witan uses.
 
 use stateright::{Checker, Model, Property};
 

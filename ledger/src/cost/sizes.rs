@@ -235,7 +235,7 @@ pub(super) fn loaded_keys(transaction: &Transaction) -> impl Iterator<Item = &Ke
         | Check::Version { key, .. }
         | Check::AtLeast { key, .. }
         | Check::AtMost { key, .. } => Some(key),
-        Check::Balance { .. } => None,
+        Check::Balance { .. } | Check::ThreePhase => None,
     });
     checked.chain(transaction.ops.iter().filter_map(|op| match op {
         Op::Put { .. } | Op::PutExpiring { .. } | Op::Force { .. } => None,

@@ -44,11 +44,13 @@ pub(crate) fn execute_block(
     block.leave_room();
     block.fuel.start_shared(RETRY_FUEL);
     state.two_phase(&mut block).settle_due();
+    state.two_phase(&mut block).appeal_due();
     block.leave_room();
     block.fuel.start_transactions();
     execute_transactions(state, &mut block, payload, seen);
     state.mover(&mut block, view).advance();
     state.governance().shards().dismiss_drained();
+    state.witness().announce();
     state.boundary().start_due_epochs(header);
     let is_idle = payload.envelopes.is_empty() && payload.transactions().next().is_none();
     state.end_block(block, is_idle)
@@ -143,6 +145,8 @@ fn handle(
             state.governance().shards().on_closed(source, group)
         }
         Message::Shard(message) => state.shard().on_message(source, message),
+        Message::ThreePhase(message) if is_root => state.witness().on_message(source, message, block.height),
+        Message::ThreePhase(message) => state.two_phase(block).on_three_phase(source, message),
         Message::Opened { base } => state.boundary().on_opened(source, epoch, base),
         Message::Configure(_) | Message::Close(_) | Message::Access(_) if source != GroupId::ROOT => {}
         Message::Configure(parameters) => state.shard().on_parameters(parameters),
@@ -172,7 +176,8 @@ fn execute_transactions(
         let is_premature = (!state.epochs().has(Rule::Leases)
             && Rule::Leases.applies_in(transaction.protocol()))
             || (!state.epochs().has(Rule::Contracts) && transaction.has_contract_ops())
-            || (!state.epochs().has(Rule::Force) && transaction.is_forced());
+            || (!state.epochs().has(Rule::Force) && transaction.is_forced())
+            || (!state.epochs().has(Rule::ThreePhase) && transaction.is_three_phase());
         if transaction.expires_at_ms < block.now_ms
             || is_premature
             || is_pending

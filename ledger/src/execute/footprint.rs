@@ -19,11 +19,13 @@ impl Footprint {
     }
 }
 
-/// A participant's step in a transaction that another group coordinates.
+/// A step in a cross-shard transaction: a participant's, or that of a coordinator that has precommitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PartEvent {
     /// It voted yes on a part that may change these keys.
     Prepared { writes: Vec<Key> },
+    /// The coordinator precommitted, and its own part may change these keys.
+    Precommitted { id: TxId, writes: Vec<Key> },
     /// It applied the decision, which made no writes unless it was a commit.
     Released { id: TxId, writes: Vec<KeyWrite> },
 }

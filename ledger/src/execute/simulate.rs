@@ -264,9 +264,11 @@ fn concerns(record: Record, entry: &Entry, id: TxId, wanted: &BTreeSet<Key>) -> 
         }
         Record::Participant(_) => ParticipantRecord::decode(bytes).map_or(true, |known| match &known.stage {
             ParticipantStage::Prepared { transaction, .. } => shares(transaction),
-            ParticipantStage::Refused | ParticipantStage::Decided { .. } => false,
+            ParticipantStage::Refused | ParticipantStage::Decided { .. } | ParticipantStage::Ended { .. } => {
+                false
+            }
         }),
-        Record::Ended(_) | Record::Effects(_) => false,
+        Record::Ended(_) | Record::Effects(_) | Record::Attempt(_) => false,
         _ => true,
     }
 }

@@ -12,9 +12,11 @@ use super::runner::Runner;
 use super::shards::Shard;
 use super::two_phase::TwoPhase;
 use super::view::LedgerView;
+use super::witness::{Witness, has_news};
 use crate::model::faults::{Planted, PlantedFault};
 use crate::model::slots::SlotMap;
 use crate::tables::access::Access;
+use crate::tables::attempts::AttemptTable;
 use crate::tables::channels::Channels;
 use crate::tables::configuration::ActiveConfiguration;
 use crate::tables::coordinator::CoordinatorTable;
@@ -28,6 +30,7 @@ use crate::tables::moves::Moves;
 use crate::tables::ownership::Ownership;
 use crate::tables::participant::ParticipantTable;
 use crate::tables::routes::Routes;
+use crate::tables::verdicts::VerdictTable;
 use std::fmt::Debug;
 use std::sync::Arc;
 use witan_types::genesis::Parameters;
@@ -49,6 +52,8 @@ pub(crate) struct GroupState {
     locks: LockTable,
     coordinator: CoordinatorTable,
     participant: ParticipantTable,
+    attempts: AttemptTable,
+    verdicts: VerdictTable,
     effects: EffectsTable,
 }
 
@@ -79,6 +84,8 @@ impl GroupState {
             locks: LockTable::new(prepare_timeout_ms),
             coordinator: CoordinatorTable::default(),
             participant: ParticipantTable::default(),
+            attempts: AttemptTable::default(),
+            verdicts: VerdictTable::default(),
             effects: EffectsTable::default(),
         }
     }
@@ -157,6 +164,11 @@ impl GroupState {
         &self.participant
     }
 
+    #[cfg(test)]
+    pub(crate) fn three_phase(&self) -> (&AttemptTable, &VerdictTable) {
+        (&self.attempts, &self.verdicts)
+    }
+
     pub(crate) fn effects(&self) -> &EffectsTable {
         &self.effects
     }
@@ -176,6 +188,8 @@ impl GroupState {
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
         let due = [
             self.coordinator.next_due_ms(),
+            self.attempts.next_due_ms(),
+            has_news(&self.verdicts, self.directory()).then_some(0),
             self.moves.next_due_ms(),
             self.directory().next_invitation_ms(),
             self.sweeper().next_due_ms(),
@@ -205,12 +219,18 @@ impl GroupState {
             runner: Runner { block, locks, access, moves, group, epochs, ownership, expiries },
             coordinator: &mut self.coordinator,
             participant: &mut self.participant,
+            attempts: &mut self.attempts,
             effects: &mut self.effects,
             routes: &mut self.routes,
             channels: &mut self.channels,
             group,
             parameters: self.configuration.parameters(),
         }
+    }
+
+    pub(super) fn witness(&mut self) -> Witness<'_> {
+        let GroupState { verdicts, channels, registry, group, .. } = self;
+        Witness { verdicts, channels, directory: registry.directory(), group }
     }
 
     pub(super) fn mover<'a, 'v>(

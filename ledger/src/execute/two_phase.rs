@@ -2,6 +2,7 @@
 //! log, so no crash of a node blocks a transaction (Gray and Lamport, "Consensus on Transaction Commit", 2006, section 1).
 //!
 //! This file has what both roles do with their own part. Read `coordinator` next, then `participant`.
+//! [`three_phase`](super::three_phase) builds on both.
 
 mod coordinator;
 mod participant;
@@ -15,6 +16,7 @@ use crate::model::effects::Effects;
 use crate::model::faults::PlantedFault;
 use crate::model::transaction::MAX_READ_BYTES;
 use crate::model::value::{FailureReason, Read};
+use crate::tables::attempts::AttemptTable;
 use crate::tables::channels::Channels;
 use crate::tables::coordinator::CoordinatorTable;
 use crate::tables::effects::EffectsTable;
@@ -41,6 +43,7 @@ pub(super) struct TwoPhase<'a, 'v> {
     pub(super) runner: Runner<'a, 'v>,
     pub(super) coordinator: &'a mut CoordinatorTable,
     pub(super) participant: &'a mut ParticipantTable,
+    pub(super) attempts: &'a mut AttemptTable,
     pub(super) effects: &'a mut EffectsTable,
     pub(super) routes: &'a mut Routes,
     pub(super) channels: &'a mut Channels,
@@ -112,6 +115,12 @@ impl TwoPhase<'_, '_> {
         Ok(reads)
     }
 
+    /// The keys that a locked part may change.
+    pub(super) fn locked_for_writing(&self, holder: &Holder) -> Vec<Key> {
+        let by_contracts = self.effects.get(&holder.id).into_iter().flat_map(|effects| effects.keys());
+        self.runner.locks.written_by(holder).chain(by_contracts).cloned().collect()
+    }
+
     /// Releases an attempt's locks, and drops its effects.
     fn release(&mut self, holder: &Holder) {
         self.runner.locks.release(holder);
@@ -122,7 +131,7 @@ impl TwoPhase<'_, '_> {
     ///
     /// # Panics
     /// If it fails, which the locks must prevent.
-    fn apply_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<Read> {
+    pub(super) fn apply_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<Read> {
         let calls = match self.group.planted.is(PlantedFault::CommitRerunsContract) {
             true => Calls::Run(&mut Effects::default()),
             false => Calls::Replay(self.effects.get(&id).map(AsRef::as_ref)),

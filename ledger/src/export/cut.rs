@@ -2,21 +2,26 @@
 //!
 //! Groups share no height. Their states must be causally consistent: no group has heard of a block that is above its sender's.
 //! A transaction can then still be committed at its coordinator and only prepared at a participant. The decision is in the
-//! coordinator's outbox, and the cut applies the participant's part as that shard will.
+//! coordinator's outbox, and the cut applies the participant's part as that shard will. It does the same for the root group's
+//! verdicts, and then for the coordinator's part too.
 
 use crate::execute::{Overlay, PreparedPart, StateView};
 use crate::model::effects::Effects;
 use crate::model::messages::Message;
+use crate::model::messages::three_phase::Case;
 use crate::model::messages::two_phase::{Decision, Route};
 use crate::model::records::Record;
 use crate::model::slots::{SLOTS, slot_of};
 use crate::model::transaction::keys;
 use crate::model::value::{Entry, Value, Version};
 use crate::snapshot::{Position, StateChunk};
+use crate::tables::attempts::AttemptRecord;
 use crate::tables::channels::{Incoming, Outgoing, Sent, is_closed};
+use crate::tables::coordinator::CoordinatorRecord;
 use crate::tables::directory::Directory;
 use crate::tables::moves::{Role, Transfer};
 use crate::tables::participant::{ParticipantRecord, ParticipantStage};
+use crate::tables::verdicts::VerdictRecord;
 use crate::tree::{SlotMarker, SlotState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -63,7 +68,11 @@ pub struct Survey {
     closed: BTreeSet<(GroupId, GroupId)>,
     /// The unacknowledged commits: coordinator, participant, transaction and attempt.
     commits: BTreeSet<(GroupId, GroupId, TxId, u64)>,
-    /// By participant: the coordinator, the attempt and the transaction.
+    /// The three-phase attempts that the root group has committed.
+    verdicts: BTreeSet<Case>,
+    /// Those for which each shard holds locks.
+    attempts: BTreeMap<(GroupId, TxId), Case>,
+    /// By participant, or by a coordinator that has precommitted: the coordinator, the attempt and the transaction.
     prepared: BTreeMap<(GroupId, TxId), (GroupId, u64, Transaction)>,
     routes: BTreeMap<(GroupId, TxId), Route>,
     effects: BTreeMap<(GroupId, TxId), Arc<Effects>>,
@@ -132,6 +141,20 @@ impl Survey {
                     self.prepared.insert((group, id), (coordinator, attempt, transaction.transaction));
                 }
             }
+            Record::Coordinator(id) => {
+                if let Some(record) =
+                    CoordinatorRecord::decode(bytes).ok().filter(CoordinatorRecord::is_precommitted)
+                {
+                    self.prepared
+                        .insert((group, id), (group, record.attempt, record.transaction.transaction));
+                }
+            }
+            Record::Attempt(id) => {
+                self.attempts.extend(AttemptRecord::decode(bytes).map(|it| ((group, id), it.attempt.case())))
+            }
+            Record::Verdict(case) if group == GroupId::ROOT => {
+                self.verdicts.extend(VerdictRecord::decode(bytes).is_ok_and(|it| it.commits).then_some(case))
+            }
             Record::Route(id) => self.routes.extend(Route::decode(bytes).map(|route| ((group, id), route))),
             Record::Effects(id) => {
                 self.effects.extend(Effects::decode(bytes).map(|it| ((group, id), it.into())))
@@ -164,7 +187,9 @@ impl Survey {
         let owners = (0..SLOTS).map(|slot| self.owner(slot)).collect::<Result<_, _>>()?;
         let mut cut = Cut { owners, parts: BTreeMap::new(), completed: BTreeSet::new() };
         for ((group, id), (coordinator, attempt, transaction)) in self.prepared {
-            if !self.commits.contains(&(coordinator, group, id, attempt)) {
+            let has_verdict =
+                self.attempts.get(&(group, id)).is_some_and(|case| self.verdicts.contains(case));
+            if !has_verdict && !self.commits.contains(&(coordinator, group, id, attempt)) {
                 continue;
             }
             let (route, effects) = (self.routes.get(&(group, id)), self.effects.get(&(group, id)));

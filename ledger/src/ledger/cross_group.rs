@@ -39,8 +39,8 @@ impl<S: Store> Ledger<S> {
         Some(Envelope { seal: seal.clone(), contents, proof })
     }
 
-    /// The block time from which something is due for a transaction that this group coordinates, a slot move or an
-    /// expiring key; Unix milliseconds.
+    /// The block time from which something is due for a cross-shard transaction, a slot move or an expiring key;
+    /// Unix milliseconds.
     pub fn next_due_ms(&self) -> Option<u64> {
         self.state.next_due_ms()
     }

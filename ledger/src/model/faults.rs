@@ -81,6 +81,18 @@ pub enum PlantedFault {
     ReadsIgnoreEffects,
     /// A network that is no devnet accepts forced writes.
     ForceOutsideDevnet,
+    /// A participant acknowledges a precommit after it has appealed for an abort.
+    AcknowledgesAfterAppeal,
+    /// A coordinator that times out after its precommit aborts alone.
+    AbortsAfterPrecommit,
+    /// A later appeal replaces the root group's verdict.
+    SecondAppealWins,
+    /// The root group hears the appeal of a shard that is not in the attempt.
+    OutsiderAppeals,
+    /// A participant confirms an abort verdict before it has seen the prepare, and does not tell the coordinator.
+    NoDecline,
+    /// A read without locks takes a precommitted transaction for undecided.
+    ReadsIgnorePrecommits,
 }
 
 /// The enabled mutant, if any. Without the feature `planted-faults` it is empty, and its checks compile away.

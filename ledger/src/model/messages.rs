@@ -2,6 +2,7 @@
 
 pub(crate) mod moves;
 pub(crate) mod shards;
+pub(crate) mod three_phase;
 pub(crate) mod two_phase;
 
 use super::configuration::{ParametersRecord, Terms};
@@ -11,6 +12,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use moves::MoveMessage;
 use shards::ShardMessage;
 use std::fmt::Debug;
+use three_phase::ThreePhaseMessage;
 use two_phase::{Answer, Decision, Refusal, Route};
 use witan_types::envelope::MAX_MESSAGE_BYTES;
 use witan_types::{Action, BlockId, FIRST_PROTOCOL, Height, SignedTransaction, TxId, Wire};
@@ -71,6 +73,8 @@ pub enum Message {
     Move(MoveMessage),
     /// A step of adding or retiring a shard.
     Shard(ShardMessage),
+    /// A step of three-phase commit.
+    ThreePhase(ThreePhaseMessage),
 }
 
 impl Message {
@@ -103,6 +107,7 @@ impl Message {
                 Refusal::Failed(_) | Refusal::Conflict | Refusal::Full => FIRST_PROTOCOL,
             },
             Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_) => Rule::Moves.since(),
+            Message::ThreePhase(_) => Rule::ThreePhase.since(),
             _ => FIRST_PROTOCOL,
         }
     }

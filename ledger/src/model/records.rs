@@ -1,6 +1,7 @@
 //! The keys of records. A record holds part of a group's tables under a reserved key, so the state root covers it. It is
 //! written with the block that changed it, and read back when the ledger opens.
 
+use super::messages::three_phase::Case;
 use super::value::{Entry, Value, Version};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -48,6 +49,8 @@ const ROUTE: u8 = b'b';
 const BACKLOG: u8 = b'u';
 const INHERITED: u8 = b'v';
 const EXPIRY: u8 = b'x';
+const ATTEMPT: u8 = b'w';
+const VERDICT: u8 = b'y';
 
 /// Names a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -130,6 +133,10 @@ pub enum Record {
     OpenBudget,
     /// The writes and results of a prepared transaction's contract ops.
     Effects(TxId),
+    /// In a shard, the three-phase attempt for which it holds a transaction's locks.
+    Attempt(TxId),
+    /// In the root group, its decision on a three-phase attempt.
+    Verdict(Case),
 }
 
 impl Record {
@@ -146,6 +153,8 @@ impl Record {
             Record::Ended(height) => [&[0, ENDED][..], &height.to_be_bytes()].concat(),
             Record::Effects(id) => of_transaction(EFFECTS, id),
             Record::Claim(id) => of_transaction(CLAIM, id),
+            Record::Attempt(id) => of_transaction(ATTEMPT, id),
+            Record::Verdict(case) => [of_transaction(VERDICT, &case.id), case.digest.to_vec()].concat(),
             Record::Approval(Account(PublicKey(bytes))) => [&[0, APPROVAL][..], bytes].concat(),
             Record::Configuration => vec![0, CONFIGURATION],
             Record::Epoch(group, epoch) => [of_group(EPOCH, group), epoch.0.to_be_bytes().to_vec()].concat(),
@@ -204,6 +213,8 @@ impl Record {
             ENDED => rest.try_into().ok().map(|bytes| Record::Ended(u64::from_be_bytes(bytes))),
             EFFECTS => id().map(Record::Effects),
             CLAIM => id().map(Record::Claim),
+            ATTEMPT => id().map(Record::Attempt),
+            VERDICT => borsh::from_slice(rest).ok().map(Record::Verdict),
             APPROVAL => rest.try_into().ok().map(|bytes| Record::Approval(Account(PublicKey(bytes)))),
             CONFIGURATION if rest.is_empty() => Some(Record::Configuration),
             EPOCH => Some(Record::Epoch(group()?, Epoch(after_group()?))),

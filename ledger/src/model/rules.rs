@@ -6,7 +6,7 @@
 
 use witan_types::action::{
     ACTIONS_PROTOCOL, BUDGET_PROTOCOL, CONTRACTS_PROTOCOL, FAILOVER_PROTOCOL, FORCE_PROTOCOL,
-    GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL,
+    GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL, THREE_PHASE_PROTOCOL,
 };
 
 /// A rule that older protocol versions lack.
@@ -34,6 +34,8 @@ pub(crate) enum Rule {
     Contracts,
     /// A devnet's first account may force writes.
     Force,
+    /// Transactions may select three-phase commit, and groups obey its messages.
+    ThreePhase,
 }
 
 impl Rule {
@@ -48,6 +50,7 @@ impl Rule {
             Rule::OpenBudget | Rule::MeteredReads | Rule::ExpiryReserves => BUDGET_PROTOCOL,
             Rule::Contracts => CONTRACTS_PROTOCOL,
             Rule::Force => FORCE_PROTOCOL,
+            Rule::ThreePhase => THREE_PHASE_PROTOCOL,
         }
     }
 

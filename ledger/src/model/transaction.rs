@@ -28,7 +28,7 @@ pub(crate) enum Place {
 
 /// Every key that a transaction reads or writes, balances included. A contract's descriptor stands for all its keys.
 pub fn keys(transaction: &Transaction) -> impl Iterator<Item = Cow<'_, Key>> {
-    let checked = transaction.checks.iter().map(Check::key);
+    let checked = transaction.conditions().map(Check::key);
     let pays = transaction.ops.iter().any(|op| matches!(op, Op::Transfer { .. }));
     let payer = pays.then(|| Cow::Owned(Key::balance_of(&transaction.signer)));
     let used = transaction.ops.iter().filter_map(|op| match op {

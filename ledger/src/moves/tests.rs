@@ -9,6 +9,7 @@ mod leases;
 mod network;
 mod reads;
 mod shards;
+mod three_phase;
 
 use super::*;
 use crate::fixtures::{get, put};

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use witan_types::codec::encoded_length;
-use witan_types::{GroupId, Height, Key, TxId};
+use witan_types::{GroupId, Height, Key, SignedTransaction, TxId};
 
 /// The maximum size of the keys and transactions that a cut holds.
 const MAX_PATCH_BYTES: usize = 16 * 1024 * 1024;
@@ -40,7 +40,7 @@ pub struct Draft {
     groups: BTreeSet<GroupId>,
     /// The prepared writes that were undecided, by coordinator.
     undecided: BTreeSet<(GroupId, TxId)>,
-    /// The prepared writes that were decided, by participant, until it has applied the decision.
+    /// The prepared writes that were decided or precommitted, by shard, until it has applied the decision.
     awaited: BTreeMap<(GroupId, TxId), Arc<PreparedPart>>,
     /// The blocks that the stores must hold, so that no later read at this node returns older values.
     needed: BTreeMap<GroupId, Height>,
@@ -81,7 +81,7 @@ impl Draft {
             return Err(Obstacle::Lagging);
         }
         let mut served = 0;
-        for (group, shard) in shards {
+        for (group, shard) in shards.iter().filter(|(group, _)| **group != GroupId::ROOT) {
             let slots = (0..SLOTS).filter(|slot| shard.state.ownership().owns_slot(*slot)).count();
             served += slots;
             draft.add_shard(*group, shard, slots > 0);
@@ -114,7 +114,7 @@ impl Draft {
         self.groups.extend(has_keys.then_some(group));
     }
 
-    /// Notes a lock, if it is that of a write that another group decides.
+    /// Notes a lock, if it is that of a write that another group may decide.
     fn add_lock(
         &mut self,
         (group, shard): (GroupId, &ShardState<'_>),
@@ -123,9 +123,12 @@ impl Draft {
     ) -> Result<(), Obstacle> {
         let id = lock.holder.id;
         self.is_contended |= lock.mode != Mode::Read;
-        let Some(record) = shard.state.participant().get(&id).filter(|_| lock.mode != Mode::Read) else {
+        if lock.mode == Mode::Read {
             return Ok(());
-        };
+        } else if let Some(own) = shard.state.coordinator().get(&id).filter(|_| !shard.is_deciding(&id)) {
+            return self.await_part((group, shard), lock, &own.transaction);
+        }
+        let Some(record) = shard.state.participant().get(&id) else { return Ok(()) };
         let ParticipantStage::Prepared { transaction, .. } = &record.stage else { return Ok(()) };
         // A coordinator that has sent the prepare and no longer lists the transaction has decided it.
         let coordinator = shards.get(&record.coordinator).ok_or(Obstacle::NotHosted)?;
@@ -141,6 +144,16 @@ impl Draft {
         } else if self.planted.is(PlantedFault::ReadsCompleteNothing) {
             return Ok(());
         }
+        self.await_part((group, shard), lock, transaction)
+    }
+
+    fn await_part(
+        &mut self,
+        (group, shard): (GroupId, &ShardState<'_>),
+        lock: &HeldLock<'_>,
+        transaction: &SignedTransaction,
+    ) -> Result<(), Obstacle> {
+        let id = lock.holder.id;
         if let Slot::Vacant(slot) = self.awaited.entry((group, id)) {
             let effects = shard.state.effects().get(&id).cloned().unwrap_or_default();
             self.cut.patches.bytes += transaction.size() + encoded_length(&effects.0);
@@ -200,6 +213,10 @@ impl Draft {
         let writes = || self.cut.owners.keys().any(|key| is_read(key) && changes(key));
         let prepares =
             |event: &PartEvent| matches!(event, PartEvent::Prepared { writes } if writes.iter().any(is_read));
+        let precommits = |event: &PartEvent| {
+            matches!(event, PartEvent::Precommitted { id, writes }
+                if self.undecided.contains(&(group, *id)) || writes.iter().any(is_read))
+        };
         let commits = || {
             let mut applied = commit.receipts.iter().filter(|it| it.outcome.reason().is_none());
             !self.undecided.is_empty() && applied.any(|it| self.undecided.contains(&(group, it.id)))
@@ -207,6 +224,7 @@ impl Draft {
         (!planted.is(PlantedFault::ReadsIgnoreWrites) && writes())
             || (!planted.is(PlantedFault::ReadsIgnorePrepares) && footprint.parts.iter().any(prepares))
             || commits()
+            || (!planted.is(PlantedFault::ReadsIgnorePrecommits) && footprint.parts.iter().any(precommits))
             || (!planted.is(PlantedFault::ReadsFrozenSlots) && changes(&Record::Markers.key()))
     }
 

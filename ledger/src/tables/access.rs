@@ -30,7 +30,7 @@ impl Wire for SignerRecord {
 }
 
 fn is_plain_read(transaction: &Transaction) -> bool {
-    transaction.checks.is_empty() && is_read_only(transaction)
+    transaction.conditions().next().is_none() && is_read_only(transaction)
 }
 
 impl SignerRecord {

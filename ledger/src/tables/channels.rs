@@ -184,6 +184,11 @@ impl Channels {
         self.drafts.get(&destination).is_none_or(|draft| draft.messages.len() < MAX_ENVELOPE_MESSAGES)
     }
 
+    /// The number of messages that the current block sends to a group so far.
+    pub(crate) fn drafted(&self, destination: GroupId) -> usize {
+        self.drafts.get(&destination).map_or(0, |draft| draft.messages.len())
+    }
+
     /// Whether a message of this many bytes may go to a group in the current block.
     pub(crate) fn has_room_for_bytes(&self, destination: GroupId, bytes: usize) -> bool {
         let taken = self.drafts.get(&destination).map_or(0, |draft| draft.bytes);

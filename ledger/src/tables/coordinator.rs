@@ -18,6 +18,8 @@ const MAX_BYTES: usize = 256 * 1024 * 1024;
 /// The share of the transactions that wait for a retry, so that contended ones leave room for the others.
 const MAX_WAITING_BYTES: usize = MAX_BYTES / 2;
 
+const NEVER: u64 = u64::MAX;
+
 /// A transaction's stage at its coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum CoordinatorStage {
@@ -37,6 +39,17 @@ pub enum CoordinatorStage {
         until_ms: u64,
         /// The reason for which the last attempt ended. It becomes the abort's reason if the transaction expires first.
         because: AbortReason,
+    },
+    /// All have voted yes on a three-phase transaction. Only a verdict can still abort it.
+    Precommitted {
+        /// Block time of the start of this attempt; Unix milliseconds.
+        taken_at_ms: u64,
+        /// The participants' votes.
+        #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+        votes: Vec<Vote>,
+        /// The participants whose acknowledgement the commit waits for.
+        #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+        awaited: Vec<GroupId>,
     },
 }
 
@@ -69,14 +82,19 @@ pub struct CoordinatorRecord {
 }
 
 impl CoordinatorRecord {
-    /// The votes, once every participant has said yes.
+    /// The votes, once every participant has answered the current phase with yes.
     pub(crate) fn all_votes(&self) -> Option<&[Vote]> {
         match &self.stage {
             CoordinatorStage::Preparing { votes, .. } if votes.len() == self.participants.len() => {
                 Some(votes)
             }
+            CoordinatorStage::Precommitted { votes, awaited, .. } if awaited.is_empty() => Some(votes),
             _ => None,
         }
+    }
+
+    pub(crate) fn is_precommitted(&self) -> bool {
+        matches!(self.stage, CoordinatorStage::Precommitted { .. })
     }
 
     /// The block time from which it is due: at once if all have voted.
@@ -85,6 +103,8 @@ impl CoordinatorRecord {
             _ if self.all_votes().is_some() => 0,
             CoordinatorStage::Preparing { deadline_ms, .. } => *deadline_ms,
             CoordinatorStage::Waiting { until_ms, .. } => *until_ms,
+            // Its appeal has a timer of its own.
+            CoordinatorStage::Precommitted { .. } => NEVER,
         }
     }
 
@@ -187,12 +207,17 @@ impl CoordinatorTable {
 
     /// At most `most` transactions that are due at this block time, the most overdue first.
     pub(crate) fn due(&self, now_ms: u64, most: usize) -> Vec<TxId> {
-        self.due.iter().take_while(|due| due.at_ms <= now_ms).take(most).map(|due| due.id).collect()
+        self.due
+            .iter()
+            .take_while(|due| due.at_ms <= now_ms && due.at_ms != NEVER)
+            .take(most)
+            .map(|due| due.id)
+            .collect()
     }
 
     /// The block time at which something is due next; Unix milliseconds.
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
-        self.due.first().map(|due| due.at_ms)
+        self.due.first().map(|due| due.at_ms).filter(|at_ms| *at_ms != NEVER)
     }
 
     pub(crate) fn flush(&mut self, records: &mut Records) {

@@ -24,7 +24,7 @@ const MAX_FORGOTTEN: usize = 1_024;
 /// A transaction's stage at a participant.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum ParticipantStage {
-    /// Voted yes: its keys here are locked until the coordinator decides, however long that takes.
+    /// Voted yes: its keys here are locked until the decision, however long that takes.
     Prepared {
         /// Block time of the vote; Unix milliseconds.
         taken_at_ms: u64,
@@ -40,6 +40,15 @@ pub enum ParticipantStage {
         /// The decision.
         decision: Decision,
         /// The block that applied it.
+        height: Height,
+    },
+    /// A three-phase transaction has ended. Clients may learn that here while its coordinator is down.
+    Ended {
+        /// Whether it committed.
+        commits: bool,
+        /// Whether a commit has results, which only the coordinator can report.
+        has_reads: bool,
+        /// The block that applied the outcome.
         height: Height,
     },
 }
@@ -65,20 +74,22 @@ impl ParticipantRecord {
         match self.stage {
             ParticipantStage::Refused => true,
             ParticipantStage::Decided { decision, .. } => decision.allows_retry(),
-            ParticipantStage::Prepared { .. } => false,
+            ParticipantStage::Prepared { .. } | ParticipantStage::Ended { .. } => false,
         }
     }
 
     /// Whether it has ended here, with no retry to follow.
     fn has_ended(&self) -> bool {
-        matches!(self.stage, ParticipantStage::Decided { decision, .. } if !decision.allows_retry())
+        !self.allows_retry() && self.undecided().is_none()
     }
 
     /// The transaction, while its decision is awaited.
     fn undecided(&self) -> Option<&SignedTransaction> {
         match &self.stage {
             ParticipantStage::Prepared { transaction, .. } => Some(transaction),
-            ParticipantStage::Refused | ParticipantStage::Decided { .. } => None,
+            ParticipantStage::Refused | ParticipantStage::Decided { .. } | ParticipantStage::Ended { .. } => {
+                None
+            }
         }
     }
 }

@@ -10,12 +10,13 @@ use crate::model::value::Value;
 use crate::store::Store;
 use witan_types::{TxId, Wire};
 
-/// The transactions across groups that a stored ledger holds open, and how: pending at their coordinator, or prepared and
-/// not decided.
+/// The transactions across groups that a stored ledger holds open, and how: pending at their coordinator, prepared and not
+/// decided, or with a verdict that is not confirmed.
 pub fn open_transactions(store: &dyn Store) -> Vec<(TxId, &'static str)> {
     let mut open = Vec::new();
     store.visit_entries(&mut |key, entry| match (Record::of(&key), entry.value) {
         (Some(Record::Coordinator(id)), _) => open.push((id, "pending")),
+        (Some(Record::Verdict(case)), _) => open.push((case.id, "unconfirmed")),
         (Some(Record::Participant(id)), Value::Record(bytes)) => {
             let stage = ParticipantRecord::decode(&bytes).map(|record| record.stage);
             if let Ok(ParticipantStage::Prepared { .. }) = stage {

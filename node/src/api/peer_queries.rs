@@ -90,6 +90,11 @@ impl NodeBackend {
             QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
             QueryKind::State { keys, at, at_least } => self.prover.prove_state(group, &keys, at, at_least),
             QueryKind::Search(search) => self.answer_search(group, &search).await,
+            QueryKind::Ending(id) => {
+                let store =
+                    self.ledgers.stores.get(&group).filter(|_| self.ledgers.require_served(group).is_ok());
+                Answer::Ending(store.and_then(|store| reading::ending(store, &id)))
+            }
             QueryKind::Space => Answer::LowSpace(self.disk.space().is_low),
             QueryKind::SpaceWhileLow => {
                 let is_validator = self
@@ -205,6 +210,8 @@ fn on_wire(step: Step) -> PartStep {
         Step::Refused(height) => PartStep::Refused(height),
         Step::Applied(height) => PartStep::Applied(height),
         Step::Released(height) => PartStep::Released(height),
+        Step::Precommitted(height) => PartStep::Precommitted(height),
+        Step::Appealed(height) => PartStep::Appealed(height),
     }
 }
 

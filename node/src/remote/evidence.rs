@@ -6,6 +6,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use witan_ledger::PortableReceipt;
 use witan_ledger::absence::{Finding, Findings, Search};
+use witan_ledger::records::reading::Ending;
 use witan_types::{GroupId, Key, NodeId, TxId};
 
 impl RemoteGroups {
@@ -47,6 +48,23 @@ impl RemoteGroups {
             }
         }
         (findings, None)
+    }
+
+    /// Returns how a three-phase transaction ended at a participant, if f + 1 members agree. It gives up once as many know
+    /// nothing, which is the usual answer.
+    pub(crate) async fn ending(&self, group: GroupId, id: TxId) -> Option<Ending> {
+        let members = self.in_turn(group).into_iter().filter(|node| self.serves_evidence(*node));
+        let mut answers: FuturesUnordered<_> =
+            members.map(|node| self.ask(node, group, QueryKind::Ending(id))).collect();
+        let mut claims = Vec::new();
+        while let Some(answer) = answers.next().await {
+            let Some(Answer::Ending(claim)) = answer else { continue };
+            claims.push(claim);
+            if claims.iter().filter(|it| **it == claim).count() >= self.enough(group) {
+                return claim;
+            }
+        }
+        None
     }
 
     /// Returns the final stamp of each read on which f + 1 members agree.

@@ -5,6 +5,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_ledger::absence::{Finding, Search};
+use witan_ledger::records::reading::Ending;
 use witan_ledger::{Entry, PortableReceipt, PortableStateProof, SentDecision, Version};
 use witan_replica::Admission;
 use witan_types::codec::bounded;
@@ -63,6 +64,8 @@ pub(crate) enum QueryKind {
     Space,
     /// Like [`QueryKind::Space`], from a node that is low itself.
     SpaceWhileLow,
+    /// Asks a participant how a three-phase transaction ended.
+    Ending(TxId),
 }
 
 /// The parts of an entry that depend on the block that wrote it.
@@ -107,6 +110,8 @@ pub(crate) enum Answer {
     Stamps(#[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<Option<Stamp>>),
     /// Whether the node is low on disk space.
     LowSpace(bool),
+    /// How the transaction ended, if the participant knows.
+    Ending(Option<Ending>),
 }
 
 /// A transaction's status at a member of its coordinator.
@@ -144,6 +149,10 @@ pub(crate) enum PartStep {
     Applied(Option<Height>),
     /// Released without applying, at this height if it is still known.
     Released(Option<Height>),
+    /// Precommitted at this height.
+    Precommitted(Height),
+    /// Appealed to the root group at this height.
+    Appealed(Height),
 }
 
 impl Wire for Query {

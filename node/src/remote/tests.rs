@@ -202,6 +202,10 @@ fn stamp(height: Height) -> Stamp {
     Stamp { version: Version::new(0, height, 0), expires_at_ms: None }
 }
 
+fn ending(commits: bool) -> Answer {
+    Answer::Ending(Some(witan_ledger::records::reading::Ending { commits, has_reads: false, height: 5 }))
+}
+
 fn honest(what: &QueryKind) -> Answer {
     match what {
         QueryKind::State { keys: asked, at, .. } => {
@@ -214,6 +218,7 @@ fn honest(what: &QueryKind) -> Answer {
         }
         QueryKind::Space | QueryKind::SpaceWhileLow => Answer::LowSpace(false),
         QueryKind::Stamps(_, reads) => Answer::Stamps(vec![Some(stamp(5)); reads.len()]),
+        QueryKind::Ending(_) => ending(true),
         QueryKind::Part { .. } => Answer::Part { heard: true, step: PartStep::Applied(Some(5)) },
         QueryKind::Submit(list) => Answer::Admitted(vec![Admission::Pending; list.len()]),
     }
@@ -366,6 +371,17 @@ fn a_final_version_needs_more_members_than_may_be_faulty() {
     };
     assert_eq!(stamps([lying, behind, behind, honest]), [None]);
     assert_eq!(stamps([lying, behind, honest, honest]), [Some(stamp(5))]);
+}
+
+#[test]
+fn a_three_phase_ending_needs_more_members_than_may_be_faulty() {
+    let (lying, silent): (Says, Says) = (|_| ending(false), |_| Answer::Busy);
+    let commits = |members: [Says; 4]| {
+        let stage = Stage::new(members);
+        stage.runtime.block_on(stage.elsewhere.ending(GROUP, id())).map(|it| it.commits)
+    };
+    assert_eq!(commits([lying, silent, silent, honest]), None);
+    assert_eq!(commits([lying, silent, honest, honest]), Some(true));
 }
 
 #[test]

@@ -90,7 +90,8 @@ impl<R> Host<R> {
         }
         let available = &peers_with_room(&self.upgraded, self.requests.values());
         let (replicas, peers) = (inspect(&self.groups), &self.upgraded);
-        let cx = Surroundings { now: now.tick, clock_ms: now.wall_ms, replicas, peers, available };
+        let root = self.groups.get(&GroupId::ROOT).and_then(|root| root.inspect()).map(|root| root.ledger);
+        let cx = Surroundings { now: now.tick, clock_ms: now.wall_ms, replicas, root, peers, available };
         let Progress { polls, answers, timer } = self.reads.advance(&cx);
         for (node, nonce, groups) in polls {
             let Some(&group) = groups.first() else { continue };

@@ -16,7 +16,7 @@ use witan_consensus::engine::Tick;
 use witan_consensus::marks::Mark;
 use witan_ledger::BlockCommit;
 use witan_ledger::execute::Footprint;
-use witan_ledger::reads::{Cut, Draft, Obstacle, Shards};
+use witan_ledger::reads::{Cut, Draft, Obstacle, ShardState, Shards};
 use witan_types::{GroupId, Key, NodeId};
 
 /// The maximum number of reads in progress.
@@ -72,6 +72,8 @@ pub(super) struct Surroundings<'a> {
     pub(super) now: Tick,
     pub(super) clock_ms: u64,
     pub(super) replicas: Replicas<'a>,
+    /// The root group's ledger, which no read polls.
+    pub(super) root: Option<ShardState<'a>>,
     /// The connected peers that understand polls.
     pub(super) peers: &'a BTreeSet<NodeId>,
     /// Those that have room for another.
@@ -149,6 +151,8 @@ impl Read {
     fn draft(&self, shards: &Shards<'_>) -> Result<Draft, Obstacle> {
         match &self.subject {
             Subject::Keys(keys) => Draft::of_keys(keys, shards),
+            // Only the root group's ledger shows whether a shard has applied a verdict that another has yet to cause.
+            Subject::Range { .. } if !shards.contains_key(&GroupId::ROOT) => Err(Obstacle::Lagging),
             Subject::Range { start, end } => Draft::of_range(start, end.as_ref(), shards),
         }
     }
@@ -283,7 +287,8 @@ impl Reads {
 
     /// Takes every step that the replicas' state and the time allow.
     pub(super) fn advance(&mut self, cx: &Surroundings<'_>) -> Progress {
-        let shards: Shards<'_> = cx.replicas.iter().map(|(group, it)| (*group, it.ledger)).collect();
+        let mut shards: Shards<'_> = cx.replicas.iter().map(|(group, it)| (*group, it.ledger)).collect();
+        shards.extend(cx.root.map(|root| (GroupId::ROOT, root)));
         let mut progress = Progress::default();
         self.mutant = cx.replicas.values().next().map(|it| it.mutant).unwrap_or_default();
         self.judge_polls(cx, &shards);

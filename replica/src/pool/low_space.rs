@@ -70,8 +70,9 @@ fn deletes_or_renews<S: Store>(cx: &Context<S>, transaction: &Transaction) -> bo
     };
     let checked_bytes = |check: &Check| if let Check::Value { value, .. } = check { value.len() } else { 0 };
     // The holder of a lost lock learns of the loss from its failed guard.
+    let conditions: Vec<&Check> = transaction.conditions().collect();
     let is_guarded =
-        |key: &Key| matches!(transaction.checks.as_slice(), [Check::Version { key: it, .. }] if it == key);
+        |key: &Key| matches!(conditions.as_slice(), [Check::Version { key: it, .. }] if it == key);
     let may_exist = |key: &Key| {
         cx.directory.slots().owner(key) != cx.ledger.tip().group
             || cx.ledger.is_elsewhere(transaction)

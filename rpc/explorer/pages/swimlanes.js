@@ -1,10 +1,12 @@
-// Two-phase commit as it went: a lane for each group, and what each phase came to.
+// A cross-shard commit as it went: a lane for each group, and what each phase came to.
 
 import { html } from "../vendor/preact.js";
 import { span, time } from "../lib/format.js";
 
 const [LANE, TOP, LEFT, WIDTH, BOX] = [84, 34, 96, 780, 142];
 const COLUMNS = ["prepare", "vote", "decision", "applied"];
+/** The phases in which a three-phase transaction holds its locks after the votes, each with what it waits for. */
+export const THREE_PHASE_STEPS = { precommitted: "awaits the decision", appealed: "awaits the root group" };
 const middle = (column) => LEFT + BOX / 2 + 10 + column * ((WIDTH - LEFT - BOX - 20) / 3);
 const centre = (lane) => TOP + lane * LANE + LANE / 2;
 
@@ -14,7 +16,7 @@ function vote(tx, group, phase, seen) {
     const step = seen.get(`${group}/${name}`);
     if (step !== undefined) return { word, kind, height: step.height };
   }
-  if (phase === "applied") return { word: "yes", kind: "good", note: "block not stored" };
+  if (phase === "applied" || phase in THREE_PHASE_STEPS) return { word: "yes", kind: "good", note: "block not stored" };
   if (phase === "released") return { word: "vote unknown", kind: "plain", note: "not stored" };
   return { word: "asked", kind: "warn", note: "no vote yet" };
 }
@@ -23,7 +25,7 @@ function vote(tx, group, phase, seen) {
 function boxes(tx, { group, phase }, isCoordinator, seen, taken) {
   if (isCoordinator) {
     const begun = taken?.height ?? seen.get(`${group}/pending`)?.height;
-    const decision = { column: 2, word: phase === "pending" ? "waits for votes" : phase, kind: phase === "pending" ? "warn" : phase === "committed" ? "good" : "bad" };
+    const decision = { column: 2, word: phase === "pending" ? "waits for votes" : phase, kind: phase === "pending" || phase in THREE_PHASE_STEPS ? "warn" : phase === "committed" ? "good" : "bad" };
     const height = phase === "pending" ? undefined : seen.get(`${group}/${phase}`)?.height;
     return [
       { column: 0, word: "prepares", kind: begun === undefined ? "plain" : "good", height: begun, note: begun === undefined ? "block not stored" : undefined },
@@ -36,7 +38,7 @@ function boxes(tx, { group, phase }, isCoordinator, seen, taken) {
   return [
     { column: 1, ...vote(tx, group, phase, seen) },
     ended === undefined
-      ? { column: 3, word: "waits", kind: "warn" }
+      ? { column: 3, word: phase in THREE_PHASE_STEPS ? phase : "waits", kind: "warn", note: THREE_PHASE_STEPS[phase] }
       : { column: 3, word: ended[0], kind: ended[1], height, note: height === undefined ? "block not stored" : undefined },
   ];
 }
@@ -60,13 +62,13 @@ const arrow = (from, to, [columnFrom, columnTo], kind) => {
   return html`<path class=${`arrow ${kind}`} d=${`M${x1} ${y1} C${x1 + bend} ${y1} ${x2 - bend} ${y2} ${x2} ${y2}`} marker-end="url(#tip)" />`;
 };
 
-export function Swimlanes({ tx, seen, taken, times }) {
+export function Swimlanes({ protocol, tx, seen, taken, times }) {
   const lanes = tx.phases.map((phase, at) => ({ ...phase, boxes: boxes(tx, phase, at === 0, seen, taken) }));
   const height = TOP + lanes.length * LANE + 6;
   const first = taken?.timeMs;
   const word = tx.status === "pending" ? "is pending" : `was ${tx.status}`;
-  return html`<div class="scroll" tabindex="0" role="region" aria-label="Two-phase commit"><svg class="lanes" viewBox=${`0 0 ${WIDTH} ${height}`}
-      role="group" aria-label=${`Two-phase commit among ${lanes.length} groups: it ${word}`} data-testid="swimlanes">
+  return html`<div class="scroll" tabindex="0" role="region" aria-label=${protocol}><svg class="lanes" viewBox=${`0 0 ${WIDTH} ${height}`}
+      role="group" aria-label=${`${protocol} among ${lanes.length} groups: it ${word}`} data-testid="swimlanes">
     <defs><marker id="tip" viewBox="0 0 8 8" refX="6" refY="4" markerWidth="7" markerHeight="7" orient="auto"><path d="M0 0 8 4 0 8z" /></marker></defs>
     ${COLUMNS.map((name, column) => html`<text key=${name} class="phase" x=${middle(column) - BOX / 2} y="20">${name}</text>`)}
     ${lanes.map(({ group }, lane) => html`<g key=${group}><rect class=${`lane ${lane % 2 ? "odd" : ""}`} x="0" y=${TOP + lane * LANE} width=${WIDTH} height=${LANE} />

@@ -10,7 +10,7 @@ import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { AccountName, Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
 import { CallResults, FailedCall, contractOpCells, forcedContractCells, isCallResult, isContractOp } from "./calls.js";
-import { Swimlanes } from "./swimlanes.js";
+import { Swimlanes, THREE_PHASE_STEPS } from "./swimlanes.js";
 
 const LOOK_MS = 700;
 /** Blocks before the decision in which the one that began the transaction is looked for. */
@@ -140,6 +140,7 @@ function opRow(op, block, hasFailed) {
 }
 
 function checkRow(check, hasFailed) {
+  if (check.check === "threePhase") return [check.check, "", "selects three-phase commit"];
   const about = check.key ? html`<${KeyName} hex=${check.key} />` : html`<${AccountName} account=${check.account} />`;
   const value = check.check === "value" ? html`<${Value} type="bytes" value=${check.value} />`
     : check.check === "version" ? html`<span class="num">${decimal(check.version)}</span>`
@@ -191,16 +192,19 @@ function Details({ tx, seen }) {
   const all = taken === undefined ? places : [...places, { group: taken.group, phase: "taken", height: taken.height }];
   const at = usePoll((signal) => times(all, signal), 0, [steps, taken?.height]);
   const across = (tx.phases?.length ?? 0) > 1;
+  const isThreePhase = taken?.signed?.checks?.some(({ check }) => check === "threePhase") || places.some(({ phase }) => phase in THREE_PHASE_STEPS);
+  const protocol = isThreePhase ? "Three-phase commit" : "Two-phase commit";
   const reads = (tx.result?.reads ?? []).filter((read) => !isCallResult(read));
   return html`<${Card} title="Lifecycle" side=${html`<${Outcome} status=${tx.status} reason=${tx.result?.reason} />`}><${Ladder} tx=${tx} />
       <${Facts} testid="tx-facts" rows=${[
         tx.group !== null && tx.group !== undefined && ["Decided by", html`<${Group} id=${tx.group} /> ${tx.height !== null && tx.height !== undefined && html`in block <${BlockRef} group=${tx.group} height=${tx.height} />`}`],
+        tx.witness && ["Witness", html`<span data-testid="witness">${tx.witness.outcome} according to <${Group} id=${tx.witness.group} />, in its block ${tx.witness.height}; the coordinator has yet to confirm it</span>`],
         tx.result?.reason && ["Reason", html`<code data-testid="reason">${tx.result.reason}</code>`],
         Number.isInteger(tx.result?.failedCheck) && ["Failed check", html`<span class="num" data-testid="failed-check">index ${tx.result.failedCheck}</span>`],
         tx.result?.failedCall && ["Failed op", html`<${FailedCall} failure=${tx.result.failedCall} />`],
       ]} /></${Card}>
-    ${across && html`<${Card} title="Two-phase commit" side=${html`<span class="faint">${plural(tx.phases.length, "group")}, the coordinator first</span>`}>
-      <${Swimlanes} tx=${tx} seen=${seen} taken=${taken} times=${at.data ?? new Map()} /></${Card}>`}
+    ${across && html`<${Card} title=${protocol} side=${html`<span class="faint">${plural(tx.phases.length, "group")}, the coordinator first</span>`}>
+      <${Swimlanes} protocol=${protocol} tx=${tx} seen=${seen} taken=${taken} times=${at.data ?? new Map()} /></${Card}>`}
     <div class="columns two">
       <${Card} title="Signed contents">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
       <div>

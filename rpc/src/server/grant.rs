@@ -100,7 +100,7 @@ impl Grant {
         if self.is_full() {
             return Ok(());
         }
-        for check in &transaction.checks {
+        for check in transaction.conditions() {
             self.require_scope(Scope::Read, "a transaction with a check")?;
             self.require_covered(&check.key().0)?;
         }

@@ -72,7 +72,7 @@ fn read_transaction(object: &Object<'_>) -> Result<Transaction> {
 }
 
 fn read_check(object: &Object<'_>) -> Result<Check> {
-    let kinds = "\"absent\", \"exists\", \"value\", \"version\", \"balance\", \"atLeast\" or \"atMost\"";
+    let kinds = "\"absent\", \"exists\", \"value\", \"version\", \"balance\", \"atLeast\", \"atMost\" or \"threePhase\"";
     match object.text("check", kinds)? {
         "absent" => object.only(&["check", "key"]).and_then(|()| Ok(Check::Absent { key: object.key()? })),
         "exists" => object.only(&["check", "key"]).and_then(|()| Ok(Check::Exists { key: object.key()? })),
@@ -95,6 +95,7 @@ fn read_check(object: &Object<'_>) -> Result<Check> {
             let (key, bound) = (object.key()?, object.number("bound", COUNT)?);
             Ok(if kind == "atLeast" { Check::AtLeast { key, bound } } else { Check::AtMost { key, bound } })
         }
+        "threePhase" => object.only(&["check"]).map(|()| Check::ThreePhase),
         _ => Err(object.wrong("check", kinds)),
     }
 }

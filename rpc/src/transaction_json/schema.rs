@@ -104,6 +104,9 @@ pub enum TransactionCheck {
         /// The bound, inclusive.
         bound: SignedDecimal,
     },
+    /// Always passes, and selects three-phase commit if the transaction spans shards. Needs protocol version 6.
+    #[serde(rename = "threePhase")]
+    ThreePhase,
 }
 
 /// An operation of a transaction.

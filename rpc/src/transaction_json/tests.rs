@@ -32,6 +32,7 @@ fn check() -> impl Strategy<Value = Check> {
         (account(), any::<u128>()).prop_map(|(account, at_least)| Check::Balance { account, at_least }),
         (key(), any::<i128>()).prop_map(|(key, bound)| Check::AtLeast { key, bound }),
         (key(), any::<i128>()).prop_map(|(key, bound)| Check::AtMost { key, bound }),
+        Just(Check::ThreePhase),
     ]
 }
 

@@ -45,7 +45,7 @@ fn bytes_of_check(check: &Check) -> [Option<&[u8]>; 2] {
         | Check::AtLeast { key, .. }
         | Check::AtMost { key, .. } => [Some(&key.0), None],
         Check::Value { key, value } => [Some(&key.0), Some(value)],
-        Check::Balance { .. } => [None, None],
+        Check::Balance { .. } | Check::ThreePhase => [None, None],
     }
 }
 
@@ -93,6 +93,7 @@ fn write_check(check: &Check, encoding: Encoding) -> Value {
         Check::Balance { account, at_least } => {
             json!({"check": "balance", "account": account.to_string(), "atLeast": at_least.to_string()})
         }
+        Check::ThreePhase => json!({"check": "threePhase"}),
     }
 }
 

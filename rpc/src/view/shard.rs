@@ -1,7 +1,7 @@
 //! Where keys live.
 
-use super::Encoded;
 use super::state::write_item;
+use super::{Encoded, Phase};
 use crate::encoding::{Blob, Encoding};
 use crate::text;
 use schemars::JsonSchema;
@@ -96,6 +96,9 @@ pub struct LockView {
     /// The key's encoding, if it could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
+    /// Under three-phase commit: `prepared`, `precommitted` or `appealed`. A coordinator has none before its precommit.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub phase: Option<Phase>,
 }
 
 /// A group's locks, grouped by transaction: the result of `shard_locks`.

@@ -18,13 +18,13 @@ pub enum TransactionState {
     Unknown,
     /// In a mempool. Not durable.
     Accepted,
-    /// In two-phase commit across shards, and not decided yet.
+    /// Committing across shards, without a result yet.
     Pending,
     /// Executed, with effect.
     Committed,
     /// Executed without effect, for example because a check failed or a balance was too low.
     Failed,
-    /// Rolled back by two-phase commit.
+    /// Rolled back by a cross-shard commit.
     Aborted,
     /// Expired without being executed.
     Expired,
@@ -97,6 +97,22 @@ pub struct TxStatusView {
     /// The proof of its outcome in every group that it touches, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
+    /// The outcome of a three-phase transaction, while it is known only from another group than its coordinator. There
+    /// is then no `height`, and a commit with gets or contract ops stays `pending` until its results are known.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub witness: Option<WitnessView>,
+}
+
+/// A group that knows a three-phase transaction's outcome.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WitnessView {
+    /// `committed` or `aborted`.
+    pub outcome: TransactionState,
+    /// The root group, or a participant.
+    pub group: GroupId,
+    /// The block in which it decided or applied the outcome.
+    pub height: Height,
 }
 
 impl TxStatusView {
@@ -112,6 +128,7 @@ impl TxStatusView {
             applied: false,
             phases: Vec::new(),
             proof: None,
+            witness: None,
         }
     }
 }
@@ -199,7 +216,7 @@ pub struct PhaseView {
     pub height: Option<Height>,
 }
 
-/// A phase of two-phase commit in one group. The coordinator is the group that owns the transaction's first key.
+/// A phase of a cross-shard commit in one group. The coordinator is the group that owns the transaction's first key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
@@ -221,6 +238,10 @@ pub enum Phase {
     Applied,
     /// Participant: discarded its part and released its locks.
     Released,
+    /// Three-phase commit: knows that all voted yes, and holds its locks until the decision.
+    Precommitted,
+    /// Three-phase commit: timed out, and holds its locks until the root group or the coordinator decides.
+    Appealed,
 }
 
 impl Phase {
@@ -236,6 +257,8 @@ impl Phase {
             Phase::Refused => "refused",
             Phase::Applied => "applied",
             Phase::Released => "released",
+            Phase::Precommitted => "precommitted",
+            Phase::Appealed => "appealed",
         }
     }
 }

@@ -342,6 +342,10 @@ test("expiries, bounds, failed checks and write rules are shown and proved", asy
   await page.getByText("at the check with index 1").waitFor();
   await at("ops").scrollIntoViewIfNeeded();
   await picture("failed-check");
+  await show([{ check: "threePhase" }], [written.apple, "lease", "stock", "seats"].map((key) => ({ op: "get", key })));
+  assert.deepEqual(await rows("checks"), ["threePhase selects three-phase commit"]);
+  await page.getByRole("region", { name: "Three-phase commit" }).waitFor();
+  await picture("three-phase");
   await show(checks.slice(1), ops);
   assert.deepEqual(await rows("checks"), ["atMost failed stock 4"]);
 

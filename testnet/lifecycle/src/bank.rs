@@ -19,6 +19,11 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
+    /// Every third transfer uses three-phase commit, and is refused until the network is upgraded.
+    pub(crate) fn checks(&self) -> Vec<witan_types::Check> {
+        (self.number % 3 == 2).then_some(witan_types::Check::ThreePhase).into_iter().collect()
+    }
+
     pub(crate) fn round(self) -> u64 {
         self.number / ROUND
     }

@@ -78,7 +78,7 @@ impl State {
         let writer = || Writer::connect(nodes.clone(), self.key.clone());
         match request {
             Request::Write { plan } => written(writer().await?.send(plan.checks(), plan.ops()).await),
-            Request::Transfer { transfer } => written(writer().await?.send(Vec::new(), transfer.ops()).await),
+            Request::Transfer { transfer: it } => written(writer().await?.send(it.checks(), it.ops()).await),
             Request::Submit { signed, wait, .. } => {
                 match node.submit(&SignedTransaction::decode(&read_hex(&signed.tx)?)?, wait, TIMEOUT).await {
                     Err(error) if error.rpc().is_some_and(|it| it.rules_out_commit()) => {

@@ -24,6 +24,7 @@
 //! With [`Epochs`], operators also change the validators, keys and engines, and validators lose their disks and rejoin.
 //! With [`Plan::Reads`], clients also make strict reads and consistent scans.
 //! With [`Plan::Contracts`], they also deploy, call and upgrade contracts.
+//! With [`Plan::ThreePhase`], half of their transactions use three-phase commit.
 //! With [`Epochs::Recovering`], groups lose their quorum for good, and operators restore backups and recover them.
 //!
 //! # Invariants
@@ -67,7 +68,8 @@ pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
 pub use report::{
-    Across, Beside, ContractCounts, EpochCounts, MoveCounts, ReadCounts, RecoveryCounts, Report, Violation,
+    Across, Beside, ContractCounts, EpochCounts, LockTimes, MoveCounts, ReadCounts, RecoveryCounts, Report,
+    ThreePhaseCounts, Violation,
 };
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;

@@ -1,14 +1,17 @@
 //! `witan testnet run`: plays a scenario on real processes.
 
 use super::up::interrupted;
-use crate::commands::scenario;
+use crate::commands::nodes::Nodes;
+use crate::commands::{governance, scenario};
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::PathBuf;
 use std::time::Duration;
+use witan_testnet::faults::Span;
 use witan_testnet::faults::stage::StageError;
 use witan_testnet::local::{Network, command};
-use witan_testnet::scenario::{Processes, Scenario, Verdict, play};
+use witan_testnet::scenario::{Note, Processes, Script, Verdict, play};
+use witan_types::action::THREE_PHASE_PROTOCOL;
 
 /// How long the first block of the slowest node may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
@@ -44,14 +47,15 @@ pub(super) struct Args {
 /// # Errors
 /// If the scenario or its network can't be; a verdict other than PASS is only an exit code.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let scenario = scenario::open(&args.file, args.seed)?;
-    scenario::announce(&scenario, context.output);
+    let script = scenario::open(&args.file, args.seed)?;
+    let scenario = &script.scenario;
+    scenario::announce(scenario, context.output);
     let name: String = format!("scenario-{}", scenario.name).chars().take(MAX_NAME).collect();
-    let spec = Processes::spec(&scenario, context.dir(), name.clone());
+    let spec = Processes::spec(scenario, context.dir(), name.clone());
     let mut network = Network::create_anew(&spec).await?;
     let interrupted = interrupted()?;
     let played = tokio::select! {
-        played = play_on(&mut network, &scenario, context) => played,
+        played = play_on(&mut network, &script, context) => played,
         () = interrupted => Err(CliError::failed("interrupted")),
     };
     network.refresh()?;
@@ -64,13 +68,26 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     scenario::conclude(&played?, context.output)
 }
 
-async fn play_on(network: &mut Network, scenario: &Scenario, context: &Context) -> Result<Verdict, CliError> {
+async fn play_on(network: &mut Network, script: &Script, context: &Context) -> Result<Verdict, CliError> {
+    let scenario = &script.scenario;
     network.start_all()?;
     network.wait_ready(READY_TIMEOUT).await?;
+    if script.uses_both_commits {
+        let nodes = Nodes::of_local(network.clone(), context)?;
+        Box::pin(governance::require_version(&nodes, THREE_PHASE_PROTOCOL, context)).await?;
+    }
     let refuse = |error: StageError| CliError::failed(error);
     let mut processes = Processes::take(network.clone(), scenario).await.map_err(refuse)?;
+    if script.uses_both_commits {
+        processes.use_both_commits();
+    }
     let output = context.output;
-    let verdict = play(scenario, &mut processes, &mut |note| output.note(&note.to_string())).await;
+    let mut verdict = play(scenario, &mut processes, &mut |note| output.note(&note.to_string())).await;
+    if let Some(locks) = processes.longest_locks().await {
+        let note = Note { at: Span(scenario.lasts), text: locks.to_string() };
+        output.note(&note.to_string());
+        verdict.timeline.push(note);
+    }
     processes.leave();
     Ok(verdict)
 }

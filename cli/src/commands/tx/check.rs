@@ -86,6 +86,7 @@ pub(super) fn show(check: &Check, hex: bool) -> String {
         Check::AtLeast { bound, .. } => format!("atLeast:{bound}"),
         Check::AtMost { bound, .. } => format!("atMost:{bound}"),
         Check::Balance { account, at_least } => return format!("@{account}=balance:{at_least}"),
+        Check::ThreePhase => return "--commit three-phase".into(),
     };
     format!("{}={condition}", text::show(&check.key().0, hex))
 }

@@ -12,7 +12,7 @@ use witan_rpc::methods::MAX_PAGE;
 use witan_rpc::server::ScanRange;
 use witan_rpc::{At, ValueView};
 use witan_types::Check;
-use witan_types::action::LEASES_PROTOCOL;
+use witan_types::action::{LEASES_PROTOCOL, THREE_PHASE_PROTOCOL};
 
 pub(super) const EXAMPLE: &str = "\
 Example:
@@ -37,7 +37,9 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
             .result(&json!({ "found": found, "deleted": 0 }), || format!("would delete {}", keys(found)));
         return Ok(());
     }
-    if checks.iter().any(|check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. })) {
+    if checks.contains(&Check::ThreePhase) {
+        governance::upgrade_local(THREE_PHASE_PROTOCOL, context).await?;
+    } else if checks.iter().any(|check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. })) {
         governance::upgrade_local(LEASES_PROTOCOL, context).await?;
     }
     let writer = signer::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;

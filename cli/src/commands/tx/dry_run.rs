@@ -56,7 +56,7 @@ pub(super) async fn failing_check<'a>(
     transaction: &'a Transaction,
     key: &SecretKey,
 ) -> Option<&'a Check> {
-    for check in &transaction.checks {
+    for check in transaction.conditions() {
         let (checks, ops) = (vec![check.clone()], vec![Op::Get { key: check.key().into_owned() }]);
         let probe = Transaction { checks, ops, ..*transaction }.sign(key);
         let simulated = contact.ask(async |node| node.simulate(&probe).await).await.ok()?;

@@ -22,6 +22,7 @@ from .locks import DEFAULT_TTL_S, Locks
 from .ops import (
     Call,
     Check,
+    Commit,
     Delete,
     Deploy,
     Op,
@@ -30,6 +31,7 @@ from .ops import (
     Renew,
     Upgrade,
     check_method,
+    commit_checks,
     is_incomplete,
     to_ttl_ms,
 )
@@ -183,12 +185,22 @@ class AsyncClient:
                 deleted += len(ops)
         return deleted
 
-    async def transact(self, ops: Iterable[Op], *, checks: Iterable[Check] = (), wait: Wait = "applied") -> Outcome:
-        """Applies the operations atomically if all checks pass. Raises like `submit`."""
-        return await self.submit(await self.sign(ops, checks=checks), wait=wait)
+    async def transact(
+        self, ops: Iterable[Op], *, checks: Iterable[Check] = (), wait: Wait = "applied", commit: Commit = "two-phase"
+    ) -> Outcome:
+        """Applies the operations atomically if all checks pass. Raises like `submit`.
+
+        Under three-phase commit, `wait="committed"` can return while the coordinator's shard is down.
+        """
+        return await self.submit(await self.sign(ops, checks=checks, commit=commit), wait=wait)
 
     async def sign(
-        self, ops: Iterable[Op], *, checks: Iterable[Check] = (), lifetime: float | None = None
+        self,
+        ops: Iterable[Op],
+        *,
+        checks: Iterable[Check] = (),
+        lifetime: float | None = None,
+        commit: Commit = "two-phase",
     ) -> SignedTransaction:
         """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less.
 
@@ -198,7 +210,7 @@ class AsyncClient:
         lifetime_ms, limit_ms = signer.lifetime_ms if lifetime is None else lifetime * 1000, signer.max_lifetime_ms
         if not 0 < lifetime_ms <= limit_ms:
             raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
-        checks, ops = tuple(checks), tuple(ops)
+        checks, ops = (*checks, *commit_checks(commit)), tuple(ops)
         if any(map(is_incomplete, ops)):
             # Signing the draft validates it. Its signature is never sent.
             draft = signer.sign(checks, estimate.with_zeros(ops), time.time() * 1000 + lifetime_ms).transaction

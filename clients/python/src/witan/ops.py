@@ -3,7 +3,7 @@
 import re
 import secrets
 from dataclasses import dataclass, field
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal, get_args
 
 from .address import Account
 from .codec import I128, U64, U128, Blob, Choice, Fields, Int, List, Text
@@ -247,11 +247,24 @@ class AtMost(Keyed):
     bound: I128
 
 
+@dataclass(frozen=True)
+class ThreePhase:
+    """Always passes, and selects three-phase commit if the transaction spans shards. `commit="three-phase"` adds it."""
+
+
+Commit = Literal["two-phase", "three-phase"]
 ContractOp = Deploy | Upgrade | Call
 ForcedOp = Force | ForceContract
 # A member's position is its tag on the wire.
 Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded | ContractOp | ForcedOp
-Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast | AtLeast | AtMost
+Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast | AtLeast | AtMost | ThreePhase
+
+
+def commit_checks(commit: Commit) -> tuple[Check, ...]:
+    """The checks that select a commit protocol."""
+    if commit not in get_args(Commit):
+        raise ValueError(f"commit must be one of {', '.join(get_args(Commit))}")
+    return (ThreePhase(),) if commit == "three-phase" else ()
 
 
 def is_incomplete(op: Op) -> bool:

@@ -24,6 +24,8 @@ class Outcome:
 
     `failed_check` is the index of a check that failed. Protocol version 5 records it if there are several checks.
     `calls` has the results of the contract operations, which are also among `reads`, and `failed_call` their failure.
+    `witnessed` is the outcome of a three-phase transaction while only another group than its coordinator reports it.
+    There is then no `height`, and a commit with reads stays `pending`.
     """
 
     tx_id: str
@@ -37,6 +39,7 @@ class Outcome:
     failed_check: int | None = None
     calls: tuple[CallResult, ...] = ()
     failed_call: FailedCall | None = None
+    witnessed: str | None = None
 
     @classmethod
     def from_json(cls, view: object, tx_id: str) -> Self:
@@ -50,6 +53,9 @@ class Outcome:
             raise MalformedError("the index of the failed check is out of range")
         reads = tuple(map(Entry.from_json, items(result, "reads", MAX_OPS)))
         failed_call = optional(result, "failedCall", dict)
+        witnessed = optional(optional(view, "witness", dict) or {}, "outcome", str)
+        if witnessed not in (None, "committed", "aborted"):
+            raise MalformedError("invalid outcome of a witness")
         return cls(
             tx_id=tx_id,
             status=status,
@@ -62,6 +68,7 @@ class Outcome:
             failed_check=failed_check,
             calls=results_in(reads),
             failed_call=None if failed_call is None else FailedCall.from_json(failed_call),
+            witnessed=witnessed,
         )
 
     @property

@@ -59,6 +59,7 @@ impl Runner<'_, '_> {
                 .overlay
                 .balance(&Key::balance_of(account))
                 .is_ok_and(|balance| balance >= *at_least),
+            Check::ThreePhase => true,
         }
     }
 }

@@ -30,6 +30,8 @@ impl GroupState {
             locks,
             coordinator,
             participant,
+            attempts,
+            verdicts,
             effects,
         } = self;
         ownership.flush(&mut records);
@@ -44,6 +46,8 @@ impl GroupState {
         locks.flush(&mut records);
         coordinator.flush(&mut records);
         participant.flush(&mut records);
+        attempts.flush(&mut records);
+        verdicts.flush(&mut records);
         effects.flush(&mut records);
         records
     }
@@ -65,6 +69,8 @@ impl GroupState {
             Record::Ended(height) => self.participant.restore_ended(height, bytes),
             Record::Route(id) => Route::decode(bytes).map(|route| self.routes.restore(id, route)),
             Record::Effects(id) => self.effects.restore(id, bytes),
+            Record::Attempt(_) => self.attempts.restore(bytes),
+            Record::Verdict(case) => self.verdicts.restore(case, bytes),
             Record::Claim(id) => self.locks.restore_claim(id, bytes),
             Record::Expiry(_) => self.expiries.restore(bytes),
             Record::Incoming(_) | Record::Outgoing(_) | Record::Sent(..) | Record::Fence(_) => {
@@ -99,7 +105,9 @@ impl GroupState {
 
     fn restore_coordinator(&mut self, id: TxId, bytes: &[u8]) -> Result<(), String> {
         let record = CoordinatorRecord::decode(bytes).map_err(|error| error.to_string())?;
-        if let CoordinatorStage::Preparing { taken_at_ms, .. } = record.stage {
+        if let CoordinatorStage::Preparing { taken_at_ms, .. }
+        | CoordinatorStage::Precommitted { taken_at_ms, .. } = record.stage
+        {
             self.restore_locks(
                 Holder { id, attempt: record.attempt },
                 &record.transaction.transaction,

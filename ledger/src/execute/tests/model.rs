@@ -95,7 +95,9 @@ fn holds(state: &State, check: &Check) -> bool {
             state.get(key).is_some_and(|entry| entry.value == Value::Bytes(value.clone()))
         }
         Check::Version { key, version } => state.get(key).map_or(0, |entry| entry.version.0) == *version,
-        Check::AtLeast { .. } | Check::AtMost { .. } => unreachable!("not in protocol version 1"),
+        Check::AtLeast { .. } | Check::AtMost { .. } | Check::ThreePhase => {
+            unreachable!("not in protocol version 1")
+        }
         Check::Balance { account, at_least } => balance(state, &Key::balance_of(account)) >= *at_least,
     }
 }

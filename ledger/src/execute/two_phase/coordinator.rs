@@ -2,6 +2,7 @@
 
 use super::LockFailure;
 use super::TwoPhase;
+use crate::execute::PartEvent;
 use crate::execute::pending::Stopped;
 use crate::execute::runner::Part;
 use crate::model::faults::PlantedFault;
@@ -152,7 +153,7 @@ impl TwoPhase<'_, '_> {
     fn awaits(&self, record: &CoordinatorRecord, source: GroupId, attempt: u64) -> bool {
         let counts_all = self.group.planted.is(PlantedFault::OldVoteCounts);
         match &record.stage {
-            CoordinatorStage::Waiting { .. } => false,
+            CoordinatorStage::Waiting { .. } | CoordinatorStage::Precommitted { .. } => false,
             CoordinatorStage::Preparing { votes, .. } => {
                 (record.attempt == attempt || counts_all)
                     && record.participants.contains(&source)
@@ -182,6 +183,7 @@ impl TwoPhase<'_, '_> {
             if !record.participants.iter().all(has_room_for_message) {
                 continue;
             }
+            let precommits = record.transaction.transaction.is_three_phase() && !record.is_precommitted();
             if let Some(votes) = record.all_votes() {
                 // Once one commit finds no room, the rest wait too, or hundreds would be measured in vain.
                 may_commit = may_commit && self.has_room_to_commit(votes);
@@ -191,6 +193,8 @@ impl TwoPhase<'_, '_> {
             }
             let record = record.clone();
             match (&record.stage, record.all_votes()) {
+                (_, Some(_)) if precommits => self.precommit(id, record),
+                (CoordinatorStage::Precommitted { .. }, None) => {}
                 (_, Some(votes)) => self.commit(&id, &record.transaction.transaction, votes),
                 (CoordinatorStage::Preparing { .. }, None) => self.miss_deadline(id, record),
                 (CoordinatorStage::Waiting { because, .. }, None) => {
@@ -217,6 +221,10 @@ impl TwoPhase<'_, '_> {
             self.runner.block.overlay.undo();
             let reason = AbortReason::Failed(FailureReason::ReadTooLarge);
             return self.abort(id, TransactionOutcome::Aborted { reason });
+        }
+        if transaction.is_three_phase() {
+            let writes = self.runner.block.overlay.writes();
+            self.runner.block.note_part(PartEvent::Released { id: *id, writes });
         }
         self.runner.block.overlay.keep();
         let reads = self.merge(id, transaction, own, votes);
@@ -293,7 +301,10 @@ impl TwoPhase<'_, '_> {
     /// Starts the next attempt, or postpones it if there is no room.
     fn retry(&mut self, id: TxId, record: CoordinatorRecord, because: AbortReason) {
         let signed = &record.transaction;
-        if signed.transaction.expires_at_ms < self.now_ms {
+        // A verdict may have ended it at a participant whose slots have since moved here.
+        let expiry = self.group.expiry_of(id, signed.transaction.expires_at_ms);
+        let has_ended = signed.transaction.is_three_phase() && self.runner.moves.has_inherited(&expiry);
+        if signed.transaction.expires_at_ms < self.now_ms || has_ended {
             return self.abort(&id, TransactionOutcome::Aborted { reason: because });
         }
         // Slots may have moved since the last attempt. That of the first key stays while the transaction is pending.
@@ -328,7 +339,10 @@ impl TwoPhase<'_, '_> {
     }
 
     /// Ends a transaction without effect.
-    fn abort(&mut self, id: &TxId, outcome: TransactionOutcome) {
+    pub(crate) fn abort(&mut self, id: &TxId, outcome: TransactionOutcome) {
+        if self.attempts.of(id).is_some() {
+            self.runner.block.note_part(PartEvent::Released { id: *id, writes: Vec::new() });
+        }
         self.end_transaction(id, outcome, Decision::GiveUp);
     }
 
@@ -339,6 +353,7 @@ impl TwoPhase<'_, '_> {
         self.release(&Holder { id: *id, attempt });
         self.runner.locks.drop_claim(id);
         self.routes.set(*id, None);
+        self.end_attempt(id);
         let participants = participants
             .into_iter()
             .map(|group| Participant { group, place: self.send_decision(group, *id, attempt, decision) })

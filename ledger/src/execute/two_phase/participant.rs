@@ -53,16 +53,12 @@ impl TwoPhase<'_, '_> {
                 let own = || self.routes.plan(&prepare.transaction.transaction, self.runner.ownership.map());
                 let route = if is_stale { own() } else { route };
                 self.routes.set(id, route);
-                let (holder, effects) = (Holder { id, attempt }, self.effects.get(&id).into_iter());
-                let writes = self
-                    .runner
-                    .locks
-                    .written_by(&holder)
-                    .chain(effects.flat_map(|it| it.keys()))
-                    .cloned()
-                    .collect();
+                let writes = self.locked_for_writing(&Holder { id, attempt });
                 self.runner.block.note_part(PartEvent::Prepared { writes });
                 let transaction = prepare.transaction.clone();
+                if transaction.transaction.is_three_phase() {
+                    self.watch_coordinator(source, (id, &transaction.transaction), attempt);
+                }
                 let (taken_at_ms, since_ms) = (self.now_ms, prepare.since_ms);
                 (answer, Some(ParticipantStage::Prepared { taken_at_ms, since_ms, transaction }))
             }
@@ -161,7 +157,7 @@ impl TwoPhase<'_, '_> {
             && owners.any(|owner| owner == self.group.id)
     }
 
-    /// Applies the coordinator's decision.
+    /// Applies the coordinator's decision, or a verdict in its place.
     pub(crate) fn on_decision(&mut self, source: GroupId, id: TxId, attempt: u64, decision: Decision) {
         let Some(known) = self.participant.get(&id).cloned() else { return };
         if known.coordinator != source || known.attempt > attempt {
@@ -195,7 +191,15 @@ impl TwoPhase<'_, '_> {
         if decision == Decision::GiveUp {
             self.runner.locks.drop_claim(&id);
         }
-        let stage = ParticipantStage::Decided { decision, height: self.runner.block.height };
+        let height = self.runner.block.height;
+        let stage = match self.end_attempt(&id).filter(|_| !decision.allows_retry()) {
+            Some(it) => ParticipantStage::Ended {
+                commits: decision == Decision::Commit,
+                has_reads: it.has_reads,
+                height,
+            },
+            None => ParticipantStage::Decided { decision, height },
+        };
         let known = ParticipantRecord { attempt, stage, ..known };
         self.participant.put(id, known, self.runner.locks);
     }

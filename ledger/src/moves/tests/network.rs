@@ -199,6 +199,26 @@ impl Network {
         self.execute(id, Payload { batches: Vec::new(), envelopes })
     }
 
+    /// Removes the undelivered messages of a channel.
+    pub(super) fn take_messages(&mut self, from: u32, to: u32) -> Vec<Message> {
+        let envelopes = self.sent.remove(&(from, to)).into_iter().flatten();
+        envelopes.flat_map(|it| it.contents.messages).map(|bytes| Message::decode(&bytes).unwrap()).collect()
+    }
+
+    /// Appends messages to a channel, as a faulty group would.
+    pub(super) fn forge(&mut self, from: u32, to: u32, messages: &[Message]) {
+        let last = self.sent.get(&(from, to)).and_then(|it| it.last()).map(|it| it.contents.next());
+        let first = last.unwrap_or(self.ledger(to).consumed(GroupId(from)));
+        let messages = messages.iter().map(Wire::encode).collect();
+        let contents = witan_types::Contents { destination: GroupId(to), first, consumed: 0, messages };
+        let proof = witan_types::merkle_list::prove(&[contents.leaf()], 0).unwrap();
+        let seal = Seal {
+            outcome: self.ledger(from).tip_outcome().clone(),
+            signatures: QuorumSignatures::default(),
+        };
+        self.sent.entry((from, to)).or_default().push(Envelope { seal, contents, proof });
+    }
+
     pub(super) fn backup(&mut self) -> Backup {
         self.groups().for_each(|id| self.flush(id));
         Backup(self.ledgers.iter().map(|it| it.store().clone()).collect(), self.sent.clone())
@@ -300,7 +320,7 @@ impl Network {
             assert_eq!((before.locks(), before.directory()), (after.locks(), after.directory()));
             assert_eq!((before.expiries(), before.access()), (after.expiries(), after.access()));
             assert_eq!((before.channels(), before.epochs()), (after.channels(), after.epochs()));
-            assert_eq!(before.effects(), after.effects());
+            assert_eq!((before.effects(), before.three_phase()), (after.effects(), after.three_phase()));
             assert_eq!(before.configuration().shards(), after.configuration().shards());
         }
     }

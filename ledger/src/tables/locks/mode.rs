@@ -190,7 +190,7 @@ impl Collector {
 /// If the deltas on a key that the transaction only adds to overflow: it then fails on every value.
 pub fn modes_of(transaction: &Transaction) -> Result<BTreeMap<Key, Mode>, DeltaOverflow> {
     let mut collector = Collector::default();
-    transaction.checks.iter().for_each(|check| collector.check(check));
+    transaction.conditions().for_each(|check| collector.check(check));
     transaction.ops.iter().for_each(|op| collector.op(transaction, op));
     let mode = |(key, uses): (Key, Uses)| match uses.mode() {
         Some(mode) => Ok((key, mode)),

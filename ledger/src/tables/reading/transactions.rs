@@ -1,14 +1,18 @@
 //! Queries on the cross-shard transactions in a flushed ledger: their stages and their locks.
 
 use super::read;
+use crate::model::messages::three_phase::Case;
 use crate::model::messages::two_phase::Decision;
 use crate::model::records::{COORDINATOR, PARTICIPANT, Record};
 use crate::model::value::{Entry, Participant, SentDecision, Value};
 use crate::store::Store;
+use crate::tables::attempts::AttemptRecord;
 use crate::tables::channels::{Incoming, Outgoing};
 use crate::tables::coordinator::{CoordinatorRecord, CoordinatorStage};
 use crate::tables::locks::{Mode, modes_of};
 use crate::tables::participant::{ParticipantRecord, ParticipantStage};
+use crate::tables::verdicts::VerdictRecord;
+use borsh::{BorshDeserialize, BorshSerialize};
 use std::fmt::Debug;
 use std::ops::ControlFlow;
 use witan_types::{GroupId, Height, Key, Transaction, TxId, Wire as _};
@@ -26,6 +30,66 @@ pub enum Step {
     Applied(Option<Height>),
     /// An attempt was aborted, and nothing is locked here. The height is forgotten likewise.
     Released(Option<Height>),
+    /// This block precommitted a three-phase transaction: the keys here are locked until the decision.
+    Precommitted(Height),
+    /// This block appealed to the root group: the keys here are locked until its verdict, or the coordinator's decision.
+    Appealed(Height),
+}
+
+/// The outcome of a three-phase transaction, as a group other than its coordinator knows it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct Ending {
+    /// Whether it committed.
+    pub commits: bool,
+    /// Whether a commit has results, which only the coordinator can report.
+    pub has_reads: bool,
+    /// The block in which this group decided or applied it.
+    pub height: Height,
+}
+
+/// The root group's verdict that ended a transaction, until all its shards have confirmed it. A faulty shard can
+/// obtain a verdict for any id, so `is_party` must accept only appellants that may own one of the transaction's keys.
+pub fn final_verdict(
+    root: &dyn Store,
+    id: &TxId,
+    is_party: impl Fn(GroupId) -> bool,
+) -> Option<VerdictRecord> {
+    /// An honest shard appeals at most once for each attempt.
+    const MAX_VERDICTS: usize = 1_024;
+    let (mut found, mut left) = (None, MAX_VERDICTS);
+    root.visit_reserved(&Record::Verdict(Case { id: *id, digest: [0; 16] }).key(), &mut |key, entry| {
+        let (Some(Record::Verdict(case)), Value::Record(bytes)) = (Record::of(&key), entry.value) else {
+            return ControlFlow::Break(());
+        };
+        found = VerdictRecord::decode(&bytes)
+            .ok()
+            .filter(|it| case.id == *id && it.is_final && is_party(it.appellant));
+        left -= 1;
+        if found.is_none() && case.id == *id && left > 0 {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    });
+    found
+}
+
+/// How a three-phase transaction ended at a participant, for as long as that remembers it in full.
+pub fn ending(store: &dyn Store, id: &TxId) -> Option<Ending> {
+    match read::<ParticipantRecord>(store, Record::Participant(*id))?.stage {
+        ParticipantStage::Ended { commits, has_reads, height } => Some(Ending { commits, has_reads, height }),
+        _ => None,
+    }
+}
+
+/// The step of a three-phase attempt that holds locks here. A coordinator has none before its precommit.
+pub fn three_phase_step(store: &dyn Store, id: &TxId) -> Option<Step> {
+    let record: AttemptRecord = read(store, Record::Attempt(*id))?;
+    Some(match (record.has_appealed, record.is_precommitted) {
+        (true, _) => Step::Appealed(record.height),
+        (false, true) => Step::Precommitted(record.height),
+        (false, false) => Step::Prepared(record.height),
+    })
 }
 
 /// A lock that is held until its transaction is decided.
@@ -91,12 +155,18 @@ pub(crate) fn outgoing(cursor: &Entry) -> Option<Outgoing> {
 pub fn step(store: &dyn Store, coordinator: GroupId, id: &TxId, decision: Option<SentDecision>) -> Step {
     let known: Option<ParticipantRecord> = read(store, Record::Participant(*id));
     match known.map(|known| (known.stage, known.voted_at)) {
-        Some((ParticipantStage::Prepared { .. }, voted_at)) => Step::Prepared(voted_at),
-        Some((ParticipantStage::Refused, voted_at)) => Step::Refused(voted_at),
-        Some((ParticipantStage::Decided { decision: Decision::Commit, height }, _)) => {
-            Step::Applied(Some(height))
+        Some((ParticipantStage::Prepared { .. }, voted_at)) => {
+            three_phase_step(store, id).unwrap_or(Step::Prepared(voted_at))
         }
-        Some((ParticipantStage::Decided { height, .. }, _)) => Step::Released(Some(height)),
+        Some((ParticipantStage::Refused, voted_at)) => Step::Refused(voted_at),
+        Some((
+            ParticipantStage::Decided { decision: Decision::Commit, height }
+            | ParticipantStage::Ended { commits: true, height, .. },
+            _,
+        )) => Step::Applied(Some(height)),
+        Some((ParticipantStage::Decided { height, .. } | ParticipantStage::Ended { height, .. }, _)) => {
+            Step::Released(Some(height))
+        }
         None => match decision.filter(|decision| has_heard(store, coordinator, &decision.to)) {
             Some(SentDecision { commits: true, .. }) => Step::Applied(None),
             Some(SentDecision { commits: false, .. }) => Step::Released(None),
@@ -158,6 +228,12 @@ fn locks_of(record: &Key, bytes: &[u8]) -> Vec<StoredLock> {
                 let awaits = participants.into_iter().filter(|group| !voted(group)).collect();
                 locks_on(id, &transaction.transaction, since_height, awaits)
             }
+            Ok(CoordinatorRecord {
+                stage: CoordinatorStage::Precommitted { awaited, .. },
+                transaction,
+                since_height,
+                ..
+            }) => locks_on(id, &transaction.transaction, since_height, awaited),
             _ => Vec::new(),
         },
         Some(Record::Participant(id)) => match ParticipantRecord::decode(bytes) {

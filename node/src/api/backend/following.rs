@@ -59,7 +59,7 @@ impl Followed for NodeBackend {
     }
 
     fn traced(&self, id: &TxId) -> Option<TxStatusView> {
-        self.ledgers.if_kept(self.tracker.traced(id)?).ok()
+        self.ledgers.if_kept(self.tracker.traced_with_witness(id)?).ok()
     }
 
     fn decided_for(

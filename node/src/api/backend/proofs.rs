@@ -213,6 +213,11 @@ impl Prover {
     /// Returns a transaction's status with a proof of its outcome in all participating groups.
     pub(crate) async fn prove_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         let status = self.tracker.read_transaction(id).await?;
+        if status.witness.is_some() {
+            return Err(not_yet(format!(
+                "transaction {id} is decided, but a proof needs its coordinator's receipt"
+            )));
+        }
         match status.status {
             TransactionState::Unknown => return Err(RpcError::not_found(format!("transaction {id}"))),
             TransactionState::Expired => {

@@ -105,10 +105,13 @@ impl Submitter {
                 std::future::pending().await
             }
         };
+        let has_witness = wait != Wait::Accepted && tx.transaction.is_three_phase();
+        let witness = async { Box::pin(self.tracker.await_witness(&tx, wait)).await };
         let mut result = tokio::select! {
             biased;
             result = self.submit_until(origin, &tx, wait, Instant::now() + timeout) => result,
             result = expiry => result,
+            status = witness, if has_witness => Ok(status),
         };
         if let Ok(status) = &mut result
             && !status.phases.is_empty()

@@ -4,10 +4,11 @@ mod expired;
 mod provisional;
 mod remote_groups;
 mod status;
+mod witness;
 
 pub(super) use provisional::confirm_unwritten;
 pub(super) use remote_groups::Found;
-pub(super) use status::{Executed, ended};
+pub(super) use status::{Executed, ended, phase_of_step};
 
 use super::ledgers::Ledgers;
 use super::views::accepted;
@@ -66,7 +67,8 @@ impl Tracker {
 
     pub(crate) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         self.ledgers.require_served(GroupId::ROOT)?;
-        let mut status = self.look_up(id).await?;
+        let found = self.look_up(id).await;
+        let mut status = Box::pin(self.or_witnessed(id, found)).await?;
         if status.status == TransactionState::Unknown {
             // Its receipt may be in a ledger that is withheld.
             self.ledgers.directory().shards().try_for_each(|shard| self.ledgers.require_served(shard))?;

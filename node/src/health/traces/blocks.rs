@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use witan_ledger::records::Record;
-use witan_ledger::two_phase::{Answer, Message};
-use witan_ledger::{BlockCommit, TransactionOutcome};
+use witan_ledger::two_phase::{Answer, AttemptRecord, Message, ThreePhaseMessage};
+use witan_ledger::{BlockCommit, Entry, TransactionOutcome, Value};
 use witan_replica::host::{Action, LogWrite};
 use witan_replica::{LedgerWrite, Notice};
-use witan_types::{GroupId, Header, Height, TxId, Wire as _};
+use witan_types::{GroupId, Header, Height, Key, TxId, Wire as _};
 
 /// The number of observations that may wait for the thread. Each can hold a block.
 const MAX_OBSERVATIONS: usize = 256;
@@ -185,6 +185,14 @@ fn phases(commit: &BlockCommit, samples: impl Fn(&TxId) -> bool) -> BTreeMap<TxI
     let messages = payload.envelopes.iter().flat_map(|envelope| &envelope.contents.messages);
     let messages = messages.filter_map(|bytes| Message::decode(bytes).ok());
     phases.extend(messages.filter_map(phase_of).filter(|(id, _)| samples(id)));
+    phases.extend(
+        commit
+            .changes
+            .iter()
+            .take_while(|(key, _)| key.is_reserved())
+            .filter_map(appeal_of)
+            .filter(|(id, _)| samples(id)),
+    );
     for receipt in commit.receipts.iter().filter(|receipt| samples(&receipt.id)) {
         let name = if receipt.participants.is_empty() { "commit" } else { "2pc.decide" };
         let is_applied = matches!(receipt.outcome, TransactionOutcome::Applied { .. });
@@ -192,6 +200,33 @@ fn phases(commit: &BlockCommit, samples: impl Fn(&TxId) -> bool) -> BTreeMap<TxI
         phases.insert(receipt.id, Phase { name, attributes });
     }
     phases
+}
+
+/// An appeal follows from a timer, so only the record that it changes shows it.
+fn appeal_of((key, entry): &(Key, Option<Entry>)) -> Option<(TxId, Phase)> {
+    let Entry { value, version } = entry.as_ref()?;
+    let (Record::Attempt(id), Value::Record(bytes)) = (Record::of(key)?, value) else { return None };
+    let record =
+        AttemptRecord::decode(bytes).ok().filter(|it| it.has_appealed && it.height == version.height())?;
+    Some((
+        id,
+        Phase {
+            name: "3pc.appeal",
+            attributes: vec![KeyValue::new("witan.3pc.commit", record.is_precommitted)],
+        },
+    ))
+}
+
+fn three_phase_of(message: ThreePhaseMessage) -> Option<(TxId, Phase)> {
+    let (id, name, commits) = match message {
+        ThreePhaseMessage::Precommit(case) => (case.id, "3pc.precommit", None),
+        ThreePhaseMessage::Acknowledge(case) => (case.id, "3pc.acknowledge", None),
+        ThreePhaseMessage::Appeal { attempt, commits } => (attempt.id, "3pc.hear", Some(commits)),
+        ThreePhaseMessage::Verdict { attempt, commits } => (attempt.id, "3pc.verdict", Some(commits)),
+        _ => return None,
+    };
+    let attributes = commits.map(|commits| KeyValue::new("witan.3pc.commit", commits)).into_iter().collect();
+    Some((id, Phase { name, attributes }))
 }
 
 fn phase_of(message: Message) -> Option<(TxId, Phase)> {
@@ -207,6 +242,7 @@ fn phase_of(message: Message) -> Option<(TxId, Phase)> {
         Message::Decision { id, attempt, decision } => {
             (id, "2pc.finish", attempt, Some(KeyValue::new("witan.2pc.decision", format!("{decision:?}"))))
         }
+        Message::ThreePhase(message) => return three_phase_of(message),
         _ => return None,
     };
     let attributes = detail.into_iter().chain([number("witan.2pc.attempt", attempt)]).collect();

@@ -83,7 +83,11 @@ impl Waiting {
                 } else {
                     self.look().await?
                 };
-                if let Some(now) = now.filter(|now| *now != told) {
+                // A witness may forget the outcome before this node has the receipt.
+                let is_older = |now: &TxStatusView| {
+                    told.witness.is_some() && now.witness.is_none() && now.height.is_none()
+                };
+                if let Some(now) = now.filter(|now| *now != told && !is_older(now)) {
                     break now;
                 }
             };

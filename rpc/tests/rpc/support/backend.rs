@@ -442,6 +442,7 @@ impl Backend for FakeNode {
             mode,
             delta: delta.map(str::to_owned),
             since_height: TIP,
+            phase: None,
             encoding: None,
         };
         let start = from.map_or_else(Vec::new, |from| from.key);

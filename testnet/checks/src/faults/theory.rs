@@ -312,7 +312,8 @@ fn note(setting: &Setting, fault: &Fault) -> Option<String> {
         }
         Fault::TwoPhase { from, to } => format!(
             "each group progresses; transactions across groups {from} and {to} abort after {} s of block \
-             time, and group {to} keeps keys locked until the decision of group {from} arrives",
+             time, and group {to} keeps keys locked until the decision of group {from} arrives (under \
+             three-phase commit, the root group decides instead)",
             setting.prepare_timeout.as_secs()
         ),
         Fault::Disk { nodes, trouble: DiskTrouble::Full } => {

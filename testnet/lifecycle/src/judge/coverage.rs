@@ -39,6 +39,7 @@ const BALANCE_SCANS: &str = "balance scans";
 /// The results that only the Rust application gets, with their minimum counts.
 const REQUIRED_TALLIES: [(&str, usize); 5] =
     [("transfers", 100), (POLLED_READS, 100), ("reads by transaction", 3), (SCANS, 100), (BALANCE_SCANS, 10)];
+const THREE_PHASE_TRANSFERS: usize = 20;
 /// What must happen a few times more after a rollback.
 const AFTER_ROLLBACK: [&str; 9] = [
     "commits",
@@ -159,6 +160,14 @@ fn tally_gaps(events: &[Event]) -> Vec<String> {
         if count < least {
             gaps.push(format!("there were {count} of {least} {kind}"));
         }
+    }
+    let is_three_phase = |event: &&Event| {
+        let Event::Call(call) = event else { return false };
+        matches!(&call.request, Request::Transfer { transfer } if !transfer.checks().is_empty())
+    };
+    let count = counts(events.iter().filter(is_three_phase)).get("transfers").copied().unwrap_or(0);
+    if count < THREE_PHASE_TRANSFERS {
+        gaps.push(format!("there were {count} of {THREE_PHASE_TRANSFERS} three-phase transfers"));
     }
     let phases = [
         ("the upgrade", vec![UPGRADE.into()]),

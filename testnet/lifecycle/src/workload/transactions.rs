@@ -12,7 +12,7 @@ use witan_checks::{millis, unix_ms};
 use witan_localnet::local::Network;
 use witan_rpc::Wait;
 use witan_rpc::encoding::write_hex;
-use witan_types::{Account, ChainId, Hash, SecretKey, Transaction, Wire as _};
+use witan_types::{Account, ChainId, Check, Hash, SecretKey, Transaction, Wire as _};
 
 /// The signed transactions, which any application may submit at any time.
 pub(super) struct Outbox {
@@ -43,7 +43,11 @@ impl Outbox {
             signer,
             salt: plan.item,
             expires_at_ms,
-            checks: plan.checks(),
+            checks: plan
+                .checks()
+                .into_iter()
+                .chain(rng.random_ratio(1, 2).then_some(Check::ThreePhase))
+                .collect(),
             ops: plan.ops(),
         };
         let tx = tx.sign(key);

@@ -8,10 +8,11 @@ use serde::Serialize;
 use std::fmt;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use witan_checks::{sign, unix_ms};
+use witan_checks::unix_ms;
 use witan_rpc::{At, Client, ClientError, Order, RpcError, TransactionDetail, TransactionState, Wait};
 use witan_types::{
-    ChainId, EngineKind, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, TxId, Wire as _, sha256,
+    Account, ChainId, Check, EngineKind, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction,
+    Transaction, TxId, Wire as _, sha256,
 };
 
 /// The number of signing accounts.
@@ -87,6 +88,8 @@ pub struct AcrossReport {
     pub cpu_us_per_tx_per_node: f64,
     /// The sequential latencies, if sampled.
     pub latencies: Option<Latencies>,
+    /// Whether the transactions selected three-phase commit.
+    pub three_phase: bool,
 }
 
 /// Runs the sharding benchmark on a running network.
@@ -94,11 +97,19 @@ pub struct AcrossReport {
 /// # Errors
 /// Fails if a node has exited, an RPC call fails, or the load does not drain in time.
 pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
+    run_across_under(plan, false).await
+}
+
+/// Runs [`run_across`] under three-phase commit, or else under two-phase commit.
+///
+/// # Errors
+/// As [`run_across`].
+pub async fn run_across_under(plan: &AcrossPlan, three_phase: bool) -> Result<AcrossReport, BenchError> {
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
     let first = clients.first().ok_or(BenchError::NoNodes)?;
     let genesis = first.genesis().await?;
-    let load = Load::new(&genesis.genesis, genesis.chain, plan.seed);
+    let load = Load::new(&genesis.genesis, genesis.chain, plan.seed, three_phase);
     let groups = load.keys.groups();
     let engine = genesis.genesis.engine(GroupId(1)).ok_or(BenchError::NoGroups)?;
     let latencies = if plan.samples > 0 && groups > 1 {
@@ -126,6 +137,7 @@ pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
         tx_per_s: count / took.as_secs_f64(),
         cpu_us_per_tx_per_node: used.as_secs_f64() * 1e6 / count / nodes,
         latencies,
+        three_phase,
     })
 }
 
@@ -135,14 +147,21 @@ struct Load {
     seed: u64,
     signers: Vec<SecretKey>,
     keys: GroupKeys,
+    three_phase: bool,
 }
 
 impl Load {
-    fn new(genesis: &Genesis, chain: ChainId, seed: u64) -> Load {
+    fn new(genesis: &Genesis, chain: ChainId, seed: u64, three_phase: bool) -> Load {
         let signer = |number: u64| {
             SecretKey::from_seed(sha256(&[b"witan across", &seed.to_le_bytes(), &number.to_le_bytes()]).0)
         };
-        Load { chain, seed, signers: (0..SIGNERS).map(signer).collect(), keys: GroupKeys::new(genesis) }
+        Load {
+            chain,
+            seed,
+            signers: (0..SIGNERS).map(signer).collect(),
+            keys: GroupKeys::new(genesis),
+            three_phase,
+        }
     }
 
     /// Builds transaction `number` of a load in which `share` percent span two shards.
@@ -158,7 +177,10 @@ impl Load {
         let index = usize::try_from(number % SIGNERS).unwrap_or(0);
         let signer = self.signers.get(index).cloned().unwrap_or_else(|| SecretKey::from_seed([0; 32]));
         let ops = groups.iter().filter_map(|group| self.keys.key(*group, number)).map(put).collect();
-        sign(self.chain, &signer, self.seed.wrapping_add(number), unix_ms() + 90_000, ops)
+        let (chain, salt, expires_at_ms) = (self.chain, self.seed.wrapping_add(number), unix_ms() + 90_000);
+        let checks = self.three_phase.then_some(Check::ThreePhase).into_iter().collect();
+        Transaction { chain, signer: Account(signer.public()), salt, expires_at_ms, checks, ops }
+            .sign(&signer)
     }
 }
 
@@ -278,9 +300,10 @@ impl fmt::Display for AcrossReport {
         let AcrossReport { engine, shards, nodes, share, committed, other, .. } = self;
         write!(
             f,
-            "{}, {nodes} validators, {shards} shards, {share} % cross-shard: {:.0} tx/s, {:.0} us/tx per \
+            "{}, {nodes} validators, {shards} shards, {share} % cross-shard{}: {:.0} tx/s, {:.0} us/tx per \
              node, {committed} committed, {other} not committed",
             engine.label(),
+            if self.three_phase { " in three phases" } else { "" },
             self.tx_per_s,
             self.cpu_us_per_tx_per_node
         )?;

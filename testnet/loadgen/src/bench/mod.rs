@@ -35,7 +35,7 @@ pub mod verify_cost;
 mod window;
 
 pub use calls::{CallsPlan, CallsReport, MethodFigures, no_op, run_calls};
-pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across};
+pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across, run_across_under};
 pub use flood::{FloodPlan, FloodReport, Flooded, flood, run_flood};
 pub use hot_keys::{HotKeysPlan, HotKeysReport, run_hot_keys};
 pub use mix::{Mix, MixPlan, MixReport, run_mix};

@@ -132,6 +132,26 @@ pub async fn drive_with_roots(
     genesis: &Genesis,
     notify: &mut dyn FnMut(&Progress),
 ) -> Result<Driven, LoadError> {
+    drive_layout(plan, (roots, Layout::Spread), genesis, notify).await
+}
+
+/// Runs [`drive`] with half of the transactions under three-phase commit.
+///
+/// # Errors
+/// As [`drive`].
+pub async fn drive_both_commits(plan: &DrivePlan, genesis: &Genesis) -> Result<Driven, LoadError> {
+    drive_layout(plan, (None, Layout::BothCommits), genesis, &mut |_| {}).await
+}
+
+/// Builds a layout from the keys of each group and the cross-shard percentage.
+type MakeLayout = fn(Arc<GroupKeys>, u32) -> Layout;
+
+async fn drive_layout(
+    plan: &DrivePlan,
+    (roots, layout): (Option<TrustRoots>, MakeLayout),
+    genesis: &Genesis,
+    notify: &mut dyn FnMut(&Progress),
+) -> Result<Driven, LoadError> {
     let schedule = Schedule::per_second(plan.per_second);
     let count = schedule.count(plan.window);
     if count == 0 || count > MAX_TRANSACTIONS {
@@ -144,7 +164,7 @@ pub async fn drive_with_roots(
     let lifetime = LIFETIME.min(Duration::from_millis(genesis.parameters.max_tx_lifetime_ms / 2));
     let start = Instant::now() + LEAD;
     let transactions = LoadPlan {
-        layout: Layout::Spread(Arc::new(keys), plan.across),
+        layout: layout(Arc::new(keys), plan.across),
         // The lifetime is at most half the limit, because block time may differ slightly from this clock.
         ..LoadPlan::scattered(genesis.chain(), plan.seed, 0, plan.bytes, unix_ms() + millis(LEAD + lifetime))
     };

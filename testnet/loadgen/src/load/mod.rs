@@ -26,7 +26,8 @@ pub mod spread;
 mod verify;
 
 pub use drive::{
-    DrivePlan, Driven, LoadNode, MAX_CLIENTS, MAX_RATE, MAX_TRANSACTIONS, Progress, drive, drive_with_roots,
+    DrivePlan, Driven, LoadNode, MAX_CLIENTS, MAX_RATE, MAX_TRANSACTIONS, Progress, drive,
+    drive_both_commits, drive_with_roots,
 };
 pub use outcome::Counts;
 pub use pace::Pace;

@@ -7,8 +7,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::thread;
 use witan_types::{
-    Account, ChainId, Key, Op, PublicKey, Scheme, SecretKey, SignedTransaction, Transaction, TxId, Wire as _,
-    sha256,
+    Account, ChainId, Check, Key, Op, PublicKey, Scheme, SecretKey, SignedTransaction, Transaction, TxId,
+    Wire as _, sha256,
 };
 
 /// The default number of distinct keys that a load writes.
@@ -72,6 +72,8 @@ pub enum Layout {
         /// The number of recipients.
         accounts: u64,
     },
+    /// Like `Spread`, and half of the transactions select three-phase commit, which makes them a byte longer.
+    BothCommits(Arc<GroupKeys>, u32),
 }
 
 /// A signed transaction, ready to send.
@@ -119,7 +121,10 @@ impl LoadPlan {
             signer,
             salt: self.seed.wrapping_add(number),
             expires_at_ms: self.expires_at_ms,
-            checks: Vec::new(),
+            checks: match self.layout {
+                Layout::BothCommits(..) if filler[0].is_multiple_of(2) => vec![Check::ThreePhase],
+                _ => Vec::new(),
+            },
             ops: match self.layout {
                 Layout::Transfers { contract, fuel, .. } => {
                     let recipient = |key: &Key| Account(PublicKey(sha256(&[&key.0]).0));
@@ -140,7 +145,7 @@ impl LoadPlan {
                 vec![load_key(scattered % (*keys).clamp(1, MAX_LOAD_KEYS))]
             }
             Layout::Fresh => vec![Key(format!("n/{:08x}", scattered % (1 << 32)).into_bytes())],
-            Layout::Spread(keys, share) => {
+            Layout::Spread(keys, share) | Layout::BothCommits(keys, share) => {
                 let groups = keys.groups_of(number, *share);
                 groups.into_iter().filter_map(|group| keys.key(group, number).cloned()).collect()
             }

@@ -49,6 +49,16 @@ pub struct Scenario {
     pub right: Right,
 }
 
+/// A scenario with the settings that only its file has. [`Script::open`] reads one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Script {
+    /// The scenario.
+    pub scenario: Scenario,
+    /// Whether half of the load uses three-phase commit, on a network that is upgraded first.
+    pub uses_both_commits: bool,
+}
+
 /// The network that a scenario runs on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Network {

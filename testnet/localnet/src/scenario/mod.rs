@@ -16,6 +16,7 @@ mod decode;
 mod error;
 mod expect;
 mod file;
+mod locks;
 mod parse;
 mod predict;
 mod processes;
@@ -27,7 +28,7 @@ mod verdict;
 
 pub use error::ScenarioError;
 pub use expect::Expectation;
-pub use file::{Liveness, Network, Right, Safety, Scenario};
+pub use file::{Liveness, Network, Right, Safety, Scenario, Script};
 pub use processes::Processes;
 pub use runner::{Venue, play};
 pub use simulated::simulate;

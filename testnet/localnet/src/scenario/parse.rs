@@ -4,7 +4,7 @@ use super::decode::{Decoded, IN_FAULT, Problems, Table};
 use super::error::ScenarioError;
 use super::expect::Expectation;
 use super::file::{
-    MAX_EXPECTATIONS, MAX_FAULTS, MAX_FILE, MAX_LASTS, MAX_NODES, MAX_TPS, Network, Right, Scenario,
+    MAX_EXPECTATIONS, MAX_FAULTS, MAX_FILE, MAX_LASTS, MAX_NODES, MAX_TPS, Network, Right, Scenario, Script,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -40,6 +40,7 @@ struct RawScenario {
     seed: u64,
     lasts: Option<Spanned<Span>>,
     load: Option<Spanned<Load>>,
+    commit: Option<Spanned<Commit>>,
     // These two are decoded table by table. They are listed for the message about an unknown key.
     #[serde(rename = "fault")]
     _fault: Option<IgnoredAny>,
@@ -47,6 +48,14 @@ struct RawScenario {
     _expect: Option<IgnoredAny>,
     #[serde(default)]
     verdict: Right,
+}
+
+/// The commit protocols of the load.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Commit {
+    TwoPhase,
+    Both,
 }
 
 fn one() -> Spanned<u32> {
@@ -72,16 +81,32 @@ const TIMES: [&str; 4] = ["at", "for", "every", "times"];
 /// The keys that every scenario has.
 const REQUIRED: [&str; 4] = ["about", "nodes", "engine", "lasts"];
 
-impl Scenario {
+impl Script {
     /// Reads and validates a file.
     ///
     /// # Errors
     /// Returns every problem found, with its line and column.
-    pub fn open(path: &Path) -> Result<Scenario, ScenarioError> {
+    pub fn open(path: &Path) -> Result<Script, ScenarioError> {
         let refuse = |why: String| ScenarioError::File { path: path.into(), why };
         let file = std::fs::File::open(path).map_err(|error| refuse(error.to_string()))?;
         let document = Document::from_reader(path.display().to_string(), file, MAX_FILE as u64);
-        Scenario::from_document(&document.map_err(|error| refuse(error.details()))?)
+        Script::from_document(&document.map_err(|error| refuse(error.details()))?)
+    }
+
+    fn from_document(document: &Document) -> Result<Script, ScenarioError> {
+        let (table, mut problems) = Problems::parse(document);
+        let script = script(&mut problems, document.name(), table);
+        problems.finish(script)
+    }
+}
+
+impl Scenario {
+    /// Reads and validates a file, without the settings of a [`Script`].
+    ///
+    /// # Errors
+    /// Returns every problem found, with its line and column.
+    pub fn open(path: &Path) -> Result<Scenario, ScenarioError> {
+        Script::open(path).map(|script| script.scenario)
     }
 
     /// Parses and validates the text of a file.
@@ -93,18 +118,12 @@ impl Scenario {
             let why = format!("the file has {} bytes, above the limit of {MAX_FILE}", text.len());
             return Err(ScenarioError::Nonsense { name: file.into(), line: 1, why });
         }
-        Scenario::from_document(&Document::from_text(file, text))
-    }
-
-    fn from_document(document: &Document) -> Result<Scenario, ScenarioError> {
-        let (table, mut problems) = Problems::parse(document);
-        let scenario = scenario(&mut problems, document.name(), table);
-        problems.finish(scenario)
+        Script::from_document(&Document::from_text(file, text)).map(|script| script.scenario)
     }
 }
 
 /// Validates every part whose prerequisites are valid. The result counts only if no problem was recorded.
-fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Option<Scenario> {
+fn script(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Option<Script> {
     for key in REQUIRED.into_iter().filter(|key| !table.get_ref().contains_key(*key)) {
         problems.add(0, format!("missing field `{key}`"));
     }
@@ -132,9 +151,15 @@ fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Op
             format!("`cross-shard-percent` is {cross_shard_percent}: use at most 100")
         });
     }
+    let both = raw.commit.as_ref().filter(|commit| *commit.get_ref() == Commit::Both);
+    let uses_both_commits = both.is_some_and(|both| {
+        problems.require(*raw.shards.get_ref() > 1, both.span().start, || {
+            "`commit` needs at least two shards".into()
+        })
+    });
     let faults = faults(problems, network.as_ref(), lasts, fault_tables);
     let expectations = expectations(problems, network.as_ref(), lasts, expect_tables);
-    Some(Scenario {
+    let scenario = Scenario {
         name: Path::new(file).file_stem().map_or(file.into(), |stem| stem.to_string_lossy().into_owned()),
         file: file.to_owned(),
         about: raw.about?.get_ref().trim().to_owned(),
@@ -145,7 +170,8 @@ fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Op
         faults,
         expectations,
         right: raw.verdict,
-    })
+    };
+    Some(Script { scenario, uses_both_commits })
 }
 
 /// Returns the network if its size and engine are valid. `dropped` lists the keys whose values were not.

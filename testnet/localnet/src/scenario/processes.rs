@@ -1,6 +1,7 @@
 //! The scenario backend for a local network of real processes.
 
 use super::file::Scenario;
+use super::locks::LockWatch;
 use super::runner::Venue;
 use super::verdict::{Checked, Kind};
 use crate::faults::Probe;
@@ -21,7 +22,7 @@ use witan_checks::check::{self, Node, Options, Subject, acknowledged};
 use witan_checks::faults::Fault;
 use witan_checks::timeline::Load;
 use witan_checks::timeline::Standing;
-use witan_loadgen::load::{DrivePlan, Driven, LoadNode, drive};
+use witan_loadgen::load::{DrivePlan, Driven, LoadNode, drive, drive_both_commits};
 use witan_types::{Genesis, GroupId};
 
 /// The interval between probes and chain comparisons.
@@ -46,6 +47,8 @@ pub struct Processes {
     watch: Arc<Mutex<Watch>>,
     busy: JoinHandle<()>,
     load: Option<oneshot::Receiver<Result<Driven, String>>>,
+    /// Present if the load uses both commit protocols.
+    locks: Option<(JoinHandle<()>, Arc<Mutex<LockWatch>>)>,
 }
 
 impl Processes {
@@ -87,12 +90,32 @@ impl Processes {
             watch,
             busy,
             load: None,
+            locks: None,
         })
+    }
+
+    /// Makes half of the load use three-phase commit, and starts to time the locks. The network must run protocol version 6.
+    pub fn use_both_commits(&mut self) {
+        let (network, watch) = (self.stage.network().clone(), Arc::new(Mutex::new(LockWatch::default())));
+        let shared = Arc::clone(&watch);
+        let task = tokio::spawn(async move {
+            loop {
+                shared.lock().await.look(&network).await;
+                sleep(POLL_INTERVAL).await;
+            }
+        });
+        self.locks = Some((task, watch));
+    }
+
+    /// The longest locks since [`Processes::use_both_commits`].
+    pub async fn longest_locks(&self) -> Option<witan_sim::LockTimes> {
+        Some(self.locks.as_ref()?.1.lock().await.longest)
     }
 
     /// Stops probing and returns the network.
     pub fn leave(self) -> Network {
         self.busy.abort();
+        self.locks.iter().for_each(|(task, _)| task.abort());
         self.stage.into_network()
     }
 
@@ -230,11 +253,14 @@ impl Venue for Processes {
             seed: self.seed,
         };
         // A detached thread runs the load, so that an aborted scenario does not wait for it.
-        let (sender, ended) = oneshot::channel();
+        let ((sender, ended), uses_both_commits) = (oneshot::channel(), self.locks.is_some());
         let runtime = Builder::new_current_thread().enable_all().build();
         thread::spawn(move || {
             let driven = runtime.map_err(|error| error.to_string()).and_then(|runtime| {
-                let driven = runtime.block_on(drive(&plan, &genesis, &mut |_| {}));
+                let driven = match uses_both_commits {
+                    true => runtime.block_on(drive_both_commits(&plan, &genesis)),
+                    false => runtime.block_on(drive(&plan, &genesis, &mut |_| {})),
+                };
                 driven.map_err(|error| error.to_string())
             });
             // The receiver is gone if the scenario was aborted.

@@ -1,7 +1,7 @@
 //! The scenario backend for the simulator, which runs production replicas in virtual time.
 
 use super::error::ScenarioError;
-use super::file::Scenario;
+use super::file::{Scenario, Script};
 use super::verdict::{Checked, Kind, Results, Verdict};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +16,31 @@ use witan_types::Scheme;
 /// # Errors
 /// Fails if the simulator does not support the scenario's network.
 pub fn simulate(scenario: &Scenario) -> Result<Verdict, ScenarioError> {
-    let refuse =
-        |why: sim::CannotRun| ScenarioError::CannotRun { name: scenario.file.clone(), why: why.to_string() };
-    let report = sim::run(&simulated(scenario)).map_err(refuse)?;
-    Ok(verdict(scenario, report))
+    Script { scenario: scenario.clone(), uses_both_commits: false }.simulate()
+}
+
+impl Script {
+    /// Runs it in the simulator.
+    ///
+    /// # Errors
+    /// Fails if the simulator does not support the scenario's network.
+    pub fn simulate(&self) -> Result<Verdict, ScenarioError> {
+        let Script { scenario, uses_both_commits } = self;
+        let refuse = |why: sim::CannotRun| ScenarioError::CannotRun {
+            name: scenario.file.clone(),
+            why: why.to_string(),
+        };
+        let simulated = match uses_both_commits {
+            true => sim::Scenario { followers: 0, ..simulated(scenario).with_three_phase() },
+            false => simulated(scenario),
+        };
+        let report = sim::run(&simulated).map_err(refuse)?;
+        let (at, text) =
+            (Span(Duration::from_millis(report.virtual_ms)), report.participant_locks.to_string());
+        let mut verdict = verdict(scenario, report);
+        verdict.timeline.extend(uses_both_commits.then_some(Note { at, text }));
+        Ok(verdict)
+    }
 }
 
 /// Converts a scenario to the simulator's configuration.

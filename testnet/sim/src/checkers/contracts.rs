@@ -1,10 +1,11 @@
 //! The checker of contracts. Like the [model of leases](super::model), it runs transactions one at a time in the order of
-//! their receipts. It predicts every output, event number, read and stored value.
+//! their receipts, or of the root group's verdicts where those come first. It predicts every output, event number, read and stored value.
 
 pub(crate) mod bank;
 pub(crate) mod books;
 
 use super::locking::lock_change;
+use super::three_phase::commit_verdicts;
 use super::{CheckResult, Failure, Ownership, Promise, ensure};
 use crate::report::ContractCounts;
 use bank::{Draft, State, amount_in};
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::execute::keys;
 use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Read, Receipt, TransactionOutcome, Value};
-use witan_types::contract::{CallCause, CallFailure, CallResult, result_owner};
+use witan_types::contract::{CallCause, CallFailure, CallResult, descriptor_key, result_owner};
 use witan_types::{Check, GroupId, Key, Op, SignedTransaction, Transaction, TxId, Wire as _};
 
 /// The new values of contracts' keys, without their balances.
@@ -35,6 +36,8 @@ pub(crate) struct ContractModel {
     submitted: BTreeMap<TxId, Transaction>,
     /// The transactions that locked their keys in an earlier block than that of their receipt.
     prepared: BTreeSet<TxId>,
+    /// The predictions for those that a verdict has committed, until their receipts.
+    predicted: BTreeMap<TxId, Verdict>,
     /// The parts that hold locks.
     locked: BTreeSet<(TxId, GroupId)>,
     /// The parts that have a [`Record::Effects`], with the time of the block that wrote it.
@@ -83,8 +86,10 @@ impl Verdict {
 
     /// Runs a transaction. `time_of` gives the block time of its nth contract op.
     fn predict(draft: &mut Draft<'_>, transaction: &Transaction, time_of: impl Fn(usize) -> u64) -> Verdict {
-        let fails =
-            |check: &Check| matches!(check, Check::Exists { .. }) != draft.get(&check.key()).is_some();
+        let fails = |check: &Check| {
+            *check != Check::ThreePhase
+                && matches!(check, Check::Exists { .. }) != draft.get(&check.key()).is_some()
+        };
         if let Some(index) = transaction.checks.iter().position(fails) {
             return Verdict::CheckFailed(index);
         }
@@ -120,13 +125,23 @@ impl ContractModel {
         &mut self,
         commit: &BlockCommit,
         ownership: &Ownership,
-    ) -> Result<Writes, Failure> {
+    ) -> Result<Vec<(TxId, Writes)>, Failure> {
         let (group, now_ms) = (commit.outcome.group, commit.block.header.time_ms);
-        let mut writes = Writes::new();
+        let mut writes: Vec<_> =
+            commit_verdicts(commit).filter_map(|id| Some((id, self.anticipate(id, ownership)?))).collect();
         for receipt in &commit.receipts {
             let was_prepared = self.prepared.remove(&receipt.id);
             let Some(transaction) = self.submitted.remove(&receipt.id) else { continue };
             self.count(&transaction, receipt);
+            if let Some(expected) = self.predicted.remove(&receipt.id) {
+                let found = Verdict::of(&receipt.outcome);
+                ensure(Promise::Serializability, found == expected, || {
+                    format!(
+                        "{transaction:?} gave {found:?} after a verdict, but the model gives {expected:?}"
+                    )
+                })?;
+                continue;
+            }
             let is_local = !was_prepared && keys(&transaction).all(|key| ownership.serves(group, &key));
             let is_predictable = match Verdict::of(&receipt.outcome) {
                 Verdict::Applied(..) => true,
@@ -136,7 +151,7 @@ impl ContractModel {
                 _ => is_local,
             };
             if is_predictable {
-                writes.extend(self.replay(&transaction, receipt, now_ms, was_prepared)?);
+                writes.push((receipt.id, self.replay(&transaction, receipt, now_ms, was_prepared)?));
             }
         }
         for (key, entry) in commit.changes.iter().filter(|(key, _)| is_covered(key)) {
@@ -147,6 +162,24 @@ impl ContractModel {
         }
         self.follow_records(commit)?;
         Ok(writes)
+    }
+
+    /// Applies a transaction that a verdict commits before its receipt. Its shards still hold its effects, whose records
+    /// tell when each call ran.
+    fn anticipate(&mut self, id: TxId, ownership: &Ownership) -> Option<Writes> {
+        let transaction = self.submitted.get(&id).filter(|_| !self.predicted.contains_key(&id))?;
+        let contracts: Vec<_> =
+            transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer)).collect();
+        let time_of = |nth: usize| {
+            let key = contracts.get(nth).map(descriptor_key)?;
+            let mut prepares = self.effects.range((id, GroupId(0))..=(id, GroupId(u32::MAX)));
+            prepares.find(|((_, group), _)| ownership.serves(*group, &key)).map(|(_, ms)| *ms)
+        };
+        let mut draft = Draft { state: &self.state, writes: BTreeMap::new() };
+        let expected = Verdict::predict(&mut draft, transaction, |nth| time_of(nth).unwrap_or(0));
+        let writes = Writes::from_iter(draft.writes);
+        self.predicted.insert(id, expected);
+        Some(self.apply(writes))
     }
 
     fn replay(
@@ -172,11 +205,16 @@ impl ContractModel {
         ensure(Promise::Serializability, found == expected, || {
             format!("{transaction:?} gave {found:?} at time {now_ms}, but the model gives {expected:?}")
         })?;
-        let mut writes = if matches!(found, Verdict::Applied(..)) {
+        let writes = if matches!(found, Verdict::Applied(..)) {
             Writes::from_iter(draft.writes)
         } else {
             Writes::new()
         };
+        Ok(self.apply(writes))
+    }
+
+    /// Returns the writes without the balances.
+    fn apply(&mut self, mut writes: Writes) -> Writes {
         for (key, value) in &writes {
             match value {
                 Some(value) => self.state.insert(key.clone(), value.clone()),
@@ -184,7 +222,7 @@ impl ContractModel {
             };
         }
         writes.retain(|(key, _)| is_covered(key));
-        Ok(writes)
+        writes
     }
 
     /// Checks that a shard keeps the effects of a part only while that holds its locks.

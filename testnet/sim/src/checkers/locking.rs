@@ -3,6 +3,7 @@
 //! Lock state is derived from the coordinator and participant records that blocks write.
 
 use super::{CheckResult, Promise, ensure};
+use crate::report::LockTimes;
 use std::collections::BTreeMap;
 use witan_ledger::records::Record;
 use witan_ledger::two_phase::{CoordinatorRecord, CoordinatorStage, ParticipantRecord, ParticipantStage};
@@ -18,6 +19,11 @@ pub(crate) struct Locking {
     newest: BTreeMap<GroupId, (Height, u64)>,
     /// Longest time that a lock was held, in milliseconds of block time.
     pub(crate) longest_ms: u64,
+    /// The prepared parts, each with the time of its vote and whether it uses three-phase commit.
+    prepared: BTreeMap<(GroupId, TxId), (u64, bool)>,
+    /// The latest time at which all first members of a group were down.
+    down_at_ms: BTreeMap<GroupId, u64>,
+    pub(crate) of_participants: LockTimes,
     /// The longest time between two blocks of a group, in milliseconds.
     longest_gap_ms: u64,
 }
@@ -37,6 +43,25 @@ impl Locking {
         for (key, entry) in &commit.changes {
             let Some((id, taken_at_ms)) = lock_change(key, entry.as_ref()) else { continue };
             self.update((header.group, id), taken_at_ms, header.time_ms);
+            if Record::of(key) == Some(Record::Participant(id)) {
+                self.update_part((header.group, id), read(entry.as_ref()), header.time_ms);
+            }
+        }
+    }
+
+    /// Stops timing the parts of a group that is down, whose keys nobody can use anyway.
+    pub(crate) fn excuse(&mut self, group: GroupId, now_ms: u64) {
+        self.down_at_ms.insert(group, now_ms);
+    }
+
+    fn update_part(&mut self, part: (GroupId, TxId), record: Option<ParticipantRecord>, now_ms: u64) {
+        if let Some((taken_at_ms, is_three_phase)) = self.prepared.remove(&part)
+            && self.down_at_ms.get(&part.0).is_none_or(|down_at_ms| *down_at_ms < taken_at_ms)
+        {
+            self.of_participants.note(is_three_phase, now_ms.saturating_sub(taken_at_ms));
+        }
+        if let Some(ParticipantStage::Prepared { taken_at_ms, transaction, .. }) = record.map(|it| it.stage) {
+            self.prepared.insert(part, (taken_at_ms, transaction.transaction.is_three_phase()));
         }
     }
 
@@ -81,7 +106,8 @@ fn read<T: Wire>(entry: Option<&Entry>) -> Option<T> {
 
 fn coordinated_since(coordinated: CoordinatorRecord) -> Option<u64> {
     match coordinated.stage {
-        CoordinatorStage::Preparing { taken_at_ms, .. } => Some(taken_at_ms),
+        CoordinatorStage::Preparing { taken_at_ms, .. }
+        | CoordinatorStage::Precommitted { taken_at_ms, .. } => Some(taken_at_ms),
         CoordinatorStage::Waiting { .. } => None,
     }
 }
@@ -89,6 +115,6 @@ fn coordinated_since(coordinated: CoordinatorRecord) -> Option<u64> {
 fn prepared_since(participated: ParticipantRecord) -> Option<u64> {
     match participated.stage {
         ParticipantStage::Prepared { taken_at_ms, .. } => Some(taken_at_ms),
-        ParticipantStage::Refused | ParticipantStage::Decided { .. } => None,
+        ParticipantStage::Refused | ParticipantStage::Decided { .. } | ParticipantStage::Ended { .. } => None,
     }
 }

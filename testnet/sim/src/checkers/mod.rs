@@ -21,6 +21,7 @@ pub(crate) mod recorder;
 mod seals;
 #[cfg(test)]
 mod tests;
+mod three_phase;
 pub(crate) mod timeline;
 mod versions;
 mod write_ahead;
@@ -37,6 +38,7 @@ pub(crate) use locking::Locking;
 pub(crate) use order::Order;
 pub(crate) use ownership::Ownership;
 pub(crate) use seals::Seals;
+pub(crate) use three_phase::Endings;
 pub(crate) use versions::Versions;
 pub(crate) use write_ahead::WriteAhead;
 

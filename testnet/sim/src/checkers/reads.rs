@@ -3,10 +3,14 @@
 //! It applies each transaction whole when an honest node first executes its deciding block. That order is a strict
 //! serialization, so a strict read must equal the state at one moment while it ran. A scan must equal the transactions
 //! that its blocks decide, and those must include all that were decided before it began.
+//!
+//! A three-phase transaction's place in that order is its precommit. It is filled in once the outcome is known, which is
+//! sound because the transaction has held its locks since.
 
 use super::contracts::Writes;
+use super::three_phase::{commit_verdicts, precommits};
 use super::{CheckResult, Promise, ensure};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::{BlockCommit, Entry, TransactionOutcome, Value, Version};
 use witan_types::{GroupId, Height, Key, Op, SignedTransaction, Transaction, TxId};
@@ -19,14 +23,16 @@ enum Change {
     Applied(Arc<Transaction>),
     /// A value of genesis, a write of a contract, or the removal of an expired key.
     Set(Key, Option<Value>),
+    /// The changes of a precommitted transaction; none unless it is known to commit.
+    Precommitted(Vec<Change>),
 }
 
 /// A strict read in progress.
 #[derive(Debug)]
 struct Window {
     keys: Vec<Key>,
-    /// The values that its keys have had together since it began.
-    states: Vec<Vec<Option<Value>>>,
+    /// The values that its keys have had together since it began, each with the length of the log at that time.
+    states: Vec<(usize, Vec<Option<Value>>)>,
 }
 
 #[derive(Debug, Default)]
@@ -35,6 +41,10 @@ pub(crate) struct ReadChecker {
     /// The next height of each group.
     next: BTreeMap<GroupId, Height>,
     log: Vec<(GroupId, Height, Change)>,
+    /// The index in the log of each precommitted transaction.
+    places: BTreeMap<TxId, usize>,
+    /// Those that were applied there.
+    committed: BTreeSet<TxId>,
     state: State,
     /// The history of every key in every shard.
     stored: BTreeMap<Key, BTreeMap<(GroupId, Height), Option<Entry>>>,
@@ -61,6 +71,7 @@ fn apply(state: &mut State, change: &Change) {
         Change::Applied(transaction) => transaction,
         Change::Set(key, Some(value)) => return drop(state.insert(key.clone(), value.clone())),
         Change::Set(key, None) => return drop(state.remove(key)),
+        Change::Precommitted(changes) => return changes.iter().for_each(|change| apply(state, change)),
     };
     for op in transaction.ops.iter().cloned() {
         match op {
@@ -114,8 +125,16 @@ impl ReadChecker {
         *next += 1;
         let applied =
             commit.receipts.iter().filter(|it| matches!(it.outcome, TransactionOutcome::Applied { .. }));
-        for transaction in applied.filter_map(|it| self.submitted.get(&it.id).cloned()).collect::<Vec<_>>() {
-            self.change(group, height, Change::Applied(transaction));
+        for id in applied.map(|it| it.id).chain(commit_verdicts(commit)) {
+            let is_first = !self.places.contains_key(&id) || self.committed.insert(id);
+            if let Some(transaction) = self.submitted.get(&id).filter(|_| is_first).cloned() {
+                self.change_of(id, (group, height), Change::Applied(transaction));
+            }
+        }
+        for id in precommits(commit) {
+            if *self.places.entry(id).or_insert(self.log.len()) == self.log.len() {
+                self.change(group, height, Change::Precommitted(Vec::new()));
+            }
         }
         for (key, entry) in commit.changes.iter().filter(|(key, _)| !key.is_reserved()) {
             self.stored.entry(key.clone()).or_default().insert((group, height), entry.clone());
@@ -129,15 +148,36 @@ impl ReadChecker {
             }
         }
         for window in self.windows.values_mut() {
-            window.states.push(window.keys.iter().map(|key| self.state.get(key).cloned()).collect());
+            window
+                .states
+                .push((self.log.len(), window.keys.iter().map(|key| self.state.get(key).cloned()).collect()));
             window.states.dedup();
         }
     }
 
     /// Adds the writes of the contract ops that a block decides, just before the block itself.
-    pub(crate) fn decided(&mut self, commit: &BlockCommit, writes: Writes) {
-        for (key, value) in writes {
-            self.change(commit.outcome.group, commit.outcome.height, Change::Set(key, value));
+    pub(crate) fn decided(&mut self, commit: &BlockCommit, writes: Vec<(TxId, Writes)>) {
+        for (id, writes) in writes {
+            for (key, value) in writes {
+                self.change_of(id, (commit.outcome.group, commit.outcome.height), Change::Set(key, value));
+            }
+        }
+    }
+
+    /// Adds a change of a committed transaction, at its precommit if it has one.
+    fn change_of(&mut self, id: TxId, (group, height): (GroupId, Height), change: Change) {
+        let Some(&place) = self.places.get(&id) else { return self.change(group, height, change) };
+        apply(&mut self.state, &change);
+        for Window { keys, states } in self.windows.values_mut() {
+            for (_, values) in states.iter_mut().filter(|(length, _)| *length > place) {
+                let present = keys.iter().cloned().zip(values.iter().cloned());
+                let mut state: State = present.filter_map(|(key, value)| Some((key, value?))).collect();
+                apply(&mut state, &change);
+                *values = keys.iter().map(|key| state.get(key).cloned()).collect();
+            }
+        }
+        if let Some((.., Change::Precommitted(changes))) = self.log.get_mut(place) {
+            changes.push(change);
         }
     }
 
@@ -162,7 +202,7 @@ impl ReadChecker {
     }
 
     pub(crate) fn begin(&mut self, read: u64, keys: Vec<Key>) {
-        let states = vec![keys.iter().map(|key| self.state.get(key).cloned()).collect()];
+        let states = vec![(self.log.len(), keys.iter().map(|key| self.state.get(key).cloned()).collect())];
         self.windows.insert(read, Window { keys, states });
     }
 
@@ -173,6 +213,8 @@ impl ReadChecker {
     /// Checks a strict read's entries, in the order of its keys. `clock_ms` is the time of the node that answered.
     pub(crate) fn end(&mut self, read: u64, entries: &[Option<Entry>], clock_ms: u64) -> CheckResult {
         let Some(Window { keys, states }) = self.windows.remove(&read) else { return Ok(()) };
+        let mut states: Vec<_> = states.into_iter().map(|(_, values)| values).collect();
+        states.dedup();
         let values: Vec<_> =
             entries.iter().map(|entry| entry.as_ref().map(|it| timeless(&it.value))).collect();
         ensure(Promise::Serializability, states.contains(&values), || {

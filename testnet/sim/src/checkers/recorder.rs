@@ -33,7 +33,9 @@ impl Recorder {
         let transaction = &signed.transaction;
         let operations: Option<Vec<MicroOperation>> =
             transaction.ops.iter().map(|op| self.operation(op)).collect();
-        let Some(operations) = operations.filter(|_| transaction.checks.is_empty()) else { return };
+        let Some(operations) = operations.filter(|_| transaction.conditions().next().is_none()) else {
+            return;
+        };
         self.places.insert(signed.id(), self.history.transactions.len());
         self.history.transactions.push(Transaction {
             client: transaction.salt,

@@ -6,7 +6,7 @@
 use super::contracts::{ContractModel, is_call_across};
 use super::model::Model;
 use super::recorder::Recorder;
-use super::{CheckResult, Conservation, Failure, Ownership, Promise, ensure};
+use super::{CheckResult, Conservation, Endings, Failure, Ownership, Promise, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::snapshot::{acknowledged_count, channel_counts};
@@ -89,6 +89,12 @@ impl Timeline {
             }
         }
         Ok(())
+    }
+
+    /// Checks that the groups agree on each outcome.
+    pub(crate) fn endings(&self) -> Result<Endings, Failure> {
+        let mut endings = Endings::default();
+        self.blocks.iter().try_for_each(|commit| endings.executed(commit)).map(|()| endings)
     }
 
     /// Checks slot ownership, the reference models and strict serializability, and returns the checkers' final states.

@@ -78,6 +78,10 @@ pub struct Report {
     pub reads: ReadCounts,
     /// The use of contracts; all 0 unless the run has [`Plan::Contracts`](crate::Plan::Contracts).
     pub contracts: ContractCounts,
+    /// The use of three-phase commit; all 0 unless the run has [`Plan::ThreePhase`](crate::Plan::ThreePhase).
+    pub three_phase: ThreePhaseCounts,
+    /// The longest time for which a participant held locks, in block time.
+    pub participant_locks: LockTimes,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsupported: BTreeMap<usize, u32>,
@@ -238,6 +242,48 @@ pub struct RecoveryCounts {
     pub refused_changes: u64,
 }
 
+/// Counts of the steps of three-phase commit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ThreePhaseCounts {
+    /// Transactions that their coordinator precommitted.
+    pub precommits: u64,
+    /// Attempts that the root group committed.
+    pub commit_verdicts: u64,
+    /// Attempts that the root group aborted.
+    pub abort_verdicts: u64,
+}
+
+/// The longest time for which a transaction held locks, by its commit protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct LockTimes {
+    /// Under two-phase commit, in milliseconds.
+    pub two_phase_ms: u64,
+    /// Under three-phase commit, in milliseconds.
+    pub three_phase_ms: u64,
+}
+
+impl LockTimes {
+    /// Counts a transaction that has held locks for this many milliseconds.
+    pub fn note(&mut self, is_three_phase: bool, held_ms: u64) {
+        let longest = if is_three_phase { &mut self.three_phase_ms } else { &mut self.two_phase_ms };
+        *longest = held_ms.max(*longest);
+    }
+}
+
+impl fmt::Display for LockTimes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let LockTimes { two_phase_ms, three_phase_ms } = self;
+        write!(
+            f,
+            "longest lock in a running shard: {two_phase_ms} ms under two-phase commit, {three_phase_ms} ms under three-phase commit"
+        )
+    }
+}
+
 /// Counts of cross-shard transactions by outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -285,6 +331,10 @@ impl fmt::Display for Report {
         let ContractCounts { deploys, calls, across, .. } = self.contracts;
         if deploys > 0 {
             write!(f, "{deploys} contracts, {calls} calls, {across} cross-shard transactions on them, ")?;
+        }
+        let ThreePhaseCounts { precommits, commit_verdicts, abort_verdicts } = self.three_phase;
+        if self.three_phase != ThreePhaseCounts::default() {
+            write!(f, "{precommits} precommits, {} verdicts, ", commit_verdicts + abort_verdicts)?;
         }
         let RecoveryCounts { of_root, of_shards, restores, .. } = self.recoveries;
         if of_root + of_shards > 0 {

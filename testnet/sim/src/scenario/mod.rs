@@ -272,6 +272,9 @@ impl fmt::Display for Scenario {
         } else if self.reads() {
             f.write_str(" --reads")?;
         }
+        if self.has_three_phase() {
+            f.write_str(" --three-phase")?;
+        }
         if !self.members.is_empty() && prospect.is_none() {
             let name = |index: &u16| format!("n{index}");
             let names = |places: &Vec<u16>| places.iter().map(name).collect::<Vec<_>>().join("+");
@@ -386,6 +389,22 @@ impl Scenario {
         let scenario = if self.has_epochs() { self } else { self.with_epochs() };
         let plan = Plan::Contracts(Box::new(scenario.inner_plan().clone()));
         Scenario { shards: scenario.shards.max(2), ..scenario.planned(plan) }
+    }
+
+    /// Mixes three-phase commit into the load, with epoch changes and at least two shards. Call it last.
+    #[must_use]
+    pub fn with_three_phase(self) -> Scenario {
+        fn wrap_innermost(plan: Plan) -> Plan {
+            match plan {
+                Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, Box::new(wrap_innermost(*inner))),
+                Plan::Reads(inner) => Plan::Reads(Box::new(wrap_innermost(*inner))),
+                Plan::Contracts(inner) => Plan::Contracts(Box::new(wrap_innermost(*inner))),
+                plan => Plan::ThreePhase(Box::new(plan)),
+            }
+        }
+        let plan = self.plan.clone();
+        let scenario = if self.has_epochs() { self } else { self.with_epochs().planned(plan) };
+        Scenario { shards: scenario.shards.max(2), plan: wrap_innermost(scenario.plan.clone()), ..scenario }
     }
 
     /// Creates one shard per member list. Each list contains ascending validator indexes.
@@ -525,6 +544,14 @@ impl Scenario {
         matches!(self.workload_plan(), Plan::Contracts(_))
     }
 
+    pub(crate) fn has_three_phase(&self) -> bool {
+        let mut plan = &self.plan;
+        while let Plan::Epochs(_, inner) | Plan::Reads(inner) | Plan::Contracts(inner) = plan {
+            plan = inner;
+        }
+        matches!(plan, Plan::ThreePhase(_))
+    }
+
     /// Returns the plan without its epoch changes.
     fn workload_plan(&self) -> &Plan {
         if let Plan::Epochs(_, inner) = &self.plan { inner } else { &self.plan }
@@ -535,10 +562,14 @@ impl Scenario {
         if self.reads() { crate::workload::reads::CALM_US } else { 0 }
     }
 
-    /// Returns the plan without its epoch changes, reads and contracts.
+    /// Returns the plan without its epoch changes, reads, contracts and commit protocols.
     pub(crate) fn inner_plan(&self) -> &Plan {
         let mut plan = &self.plan;
-        while let Plan::Epochs(_, inner) | Plan::Reads(inner) | Plan::Contracts(inner) = plan {
+        while let Plan::Epochs(_, inner)
+        | Plan::Reads(inner)
+        | Plan::Contracts(inner)
+        | Plan::ThreePhase(inner) = plan
+        {
             plan = inner;
         }
         plan

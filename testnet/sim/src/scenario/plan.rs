@@ -6,7 +6,7 @@ use crate::faults::pruning::RetentionFault;
 use crate::faults::timetable::Timetable;
 use crate::report::Beside;
 use crate::report::trace::TraceEvent;
-use crate::scenario::Epochs;
+use crate::scenario::{Epochs, GROUP};
 use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
 use crate::workload::overload::{self, Overload};
@@ -21,6 +21,8 @@ use witan_types::{GroupId, Height, IdentifiedTransaction};
 
 /// Submission time of the transactions in a crash enumeration, in microseconds.
 const SUBMITTED_AT: u64 = 1_500_000;
+/// The same for `StopCoordinator`, which needs the upgrade first.
+const SUBMITTED_AFTER_UPGRADE: u64 = 2_500_000;
 /// Downtime of the crashed node, in microseconds.
 const DOWN: u64 = 1_000_000;
 /// Start time and (`STALLS_FOR`) duration of a group's stall, in microseconds.
@@ -78,6 +80,15 @@ pub enum Plan {
     /// A plan of random faults in which clients also deploy, call and upgrade contracts. Without recoveries, it includes
     /// [`Plan::Reads`]. It goes inside [`Plan::Epochs`], and needs several shards.
     Contracts(Box<Plan>),
+    /// A plan in which half of the clients' transactions, or the only one, use three-phase commit. Random faults also
+    /// stall whole groups. It goes inside all other plans that wrap one, and needs [`Plan::Epochs`].
+    ThreePhase(Box<Plan>),
+    /// The workload is one transaction that spans all shards, and its coordinator's group stalls for several seconds from
+    /// just before a given cross-group message reaches any node. It goes inside [`Plan::Epochs`].
+    StopCoordinator {
+        /// The message, numbered from 1 in order of arrival after the submission; 0 means no stall.
+        message: u64,
+    },
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -128,7 +139,12 @@ impl World {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         match self.scenario.inner_plan() {
-            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) => {
+            Plan::Drawn
+            | Plan::Pruning(_)
+            | Plan::Epochs(..)
+            | Plan::Reads(_)
+            | Plan::Contracts(_)
+            | Plan::ThreePhase(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
                 if self.scenario.reads() {
@@ -144,6 +160,10 @@ impl World {
             Plan::CrashAt { .. } => {
                 self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
                 self.schedule(HEALS_AFTER_CRASH, SimEvent::Heal);
+            }
+            Plan::StopCoordinator { .. } => {
+                self.schedule(SUBMITTED_AFTER_UPGRADE, SimEvent::PlanStep);
+                self.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
             }
             Plan::CrashInPipeline(_) => {
                 self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
@@ -175,7 +195,7 @@ impl World {
     pub(crate) fn plan_step(&mut self) {
         match *self.scenario.inner_plan() {
             Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) => {}
-            Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) => {}
+            Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) | Plan::ThreePhase(_) => {}
             Plan::CrashInMove { .. } => {
                 (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
                 self.apply_faults();
@@ -184,6 +204,11 @@ impl World {
             Plan::Overload(overload) => self.disturb(overload),
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
+            Plan::StopCoordinator { .. } => {
+                (self.crossings, self.clients.is_three_phase) = (0, self.scenario.has_three_phase());
+                self.submit_everywhere();
+                self.clients.is_three_phase = false;
+            }
             Plan::CrashInPipeline(_) => self.fill_pipeline(),
             Plan::Stall(group) => {
                 self.trace.event(self.now_us, 0, TraceEvent::Fault(format!("group {group} stalls")));
@@ -212,6 +237,12 @@ impl World {
     /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
     pub(crate) fn count_crossing(&mut self) {
         self.crossings += u64::from(self.healed_us.is_none());
+        if *self.scenario.inner_plan() == (Plan::StopCoordinator { message: self.crossings })
+            && self.now_us >= SUBMITTED_AFTER_UPGRADE
+            && self.healed_us.is_none()
+        {
+            self.inject_traced(SimFault::Stall(GROUP), STALLS_FOR);
+        }
         if let Plan::CrashAt { node, message } = *self.scenario.inner_plan()
             && self.crossings == message
             && self.healed_us.is_none()

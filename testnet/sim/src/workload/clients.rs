@@ -4,7 +4,6 @@ use super::contracts::Contracts;
 use crate::random::Random;
 use crate::scenario::{LIFETIME_MS, LONG_LIFETIME_MS, Scenario};
 use std::collections::BTreeMap;
-use witan_checks::sign;
 use witan_ledger::{first_owner, slot_of};
 use witan_types::{
     Account, ChainId, Check, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction,
@@ -86,6 +85,8 @@ pub(crate) struct Clients {
     lifetime_ms: u64,
     long_lifetime_ms: u64,
     salt: u64,
+    /// Whether the next transactions select three-phase commit.
+    pub(crate) is_three_phase: bool,
 }
 
 impl Clients {
@@ -103,6 +104,7 @@ impl Clients {
             lifetime_ms: scenario.lifetime_ms(lifetime_ms),
             long_lifetime_ms: scenario.lifetime_ms(LONG_LIFETIME_MS),
             salt: 0,
+            is_three_phase: false,
         }
     }
 
@@ -272,12 +274,11 @@ impl Clients {
     pub(crate) fn spanning(&mut self, wall_ms: u64) -> Option<SignedTransaction> {
         let first = self.shards.values().next()?;
         let signer = first.signers.first()?.clone();
-        self.salt += 1;
-        let item = self.salt.to_le_bytes().to_vec();
+        let item = (self.salt + 1).to_le_bytes().to_vec();
         let append =
             |shards: &ShardKeys| Some(Op::Append { key: shards.lists.first()?.clone(), item: item.clone() });
         let ops: Option<Vec<Op>> = self.shards.values().map(append).collect();
-        Some(sign(self.chain, &signer, self.salt, wall_ms.saturating_add(LIFETIME_MS), ops?))
+        Some(self.sign_as(&signer, wall_ms.saturating_add(LIFETIME_MS), (Vec::new(), ops?)))
     }
 
     /// Picks a random shard. With a single shard, it consumes no randomness.
@@ -298,7 +299,13 @@ impl Clients {
         Some(self.sign_as(&signer, expires_at_ms, body))
     }
 
-    fn sign_as(&mut self, signer: &SecretKey, expires_at_ms: u64, (checks, ops): Body) -> SignedTransaction {
+    fn sign_as(
+        &mut self,
+        signer: &SecretKey,
+        expires_at_ms: u64,
+        (mut checks, ops): Body,
+    ) -> SignedTransaction {
+        checks.extend(self.is_three_phase.then_some(Check::ThreePhase));
         self.salt += 1;
         let transaction = Transaction {
             chain: self.chain,

@@ -38,6 +38,10 @@ impl World {
             self.record_group_result(group, verdict);
             self.count_move_step(commit);
         }
+        if self.scenario.has_three_phase() && !self.scenario.recovers() {
+            let verdict = self.endings.executed(commit);
+            self.record_group_result(group, verdict);
+        }
         let has_changed = group == GroupId::ROOT && self.learn_directory(commit);
         let directory = Arc::clone(&self.directory);
         let verdict = self.checkers(group).epochs.executed(commit, &directory);

@@ -9,6 +9,7 @@ use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, Epochs, GROUP};
 use crate::workload::contracts;
 use witan_ledger::execute::groups_of;
+use witan_types::action::THREE_PHASE_PROTOCOL;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
 /// A run counts only if every shard decided this many blocks during the fault phase.
@@ -32,6 +33,9 @@ const MAX_FAULT_PHASE_US: u64 = 240_000_000;
 const MAX_MUTANT_FAULT_PHASE_US: u64 = 20_000_000;
 /// The share of the transactions in a run with moves that use leases and bounded counters.
 const LEASE_PERCENT: u64 = 30;
+/// The share of the faults that come with a stalled group, and (`STALL_US`) its duration in microseconds.
+const STALL_PERCENT: u64 = 30;
+const STALL_US: std::ops::RangeInclusive<u64> = 2_000_000..=4_500_000;
 
 impl World {
     /// Returns the group that admits a transaction: the owner of its first key, or the root group.
@@ -51,14 +55,21 @@ impl World {
         let pause = self.random.within(1..=2 * self.client_pause_us);
         self.schedule(pause, SimEvent::ClientTick);
         let wall_ms = self.wall_ms();
+        // Like the choice of a workload, this draws nothing in other runs.
+        self.clients.is_three_phase = self.scenario.has_three_phase()
+            && self.directory.roster().protocol >= THREE_PHASE_PROTOCOL
+            && self.random.chance(50);
         // Runs with contracts or moves have epochs too, and so reach the newest protocol version.
         let transaction = if self.scenario.has_contracts() && self.random.chance(contracts::PERCENT) {
             self.contract_transaction()
         } else if self.scenario.has_moves() && self.random.chance(LEASE_PERCENT) {
+            // Their model takes the start of a TTL from the receipt, which a verdict does not wait for.
+            self.clients.is_three_phase = false;
             self.clients.on_leases(&mut self.random, wall_ms)
         } else {
             self.clients.next(&mut self.random, wall_ms)
         };
+        self.clients.is_three_phase = false;
         let Some(transaction) = transaction else { return };
         self.record(&transaction);
         let transaction = IdentifiedTransaction::from(transaction);
@@ -124,6 +135,10 @@ impl World {
         } else if self.scenario.has_epochs() {
             self.counts &= self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checkers.len() as u64;
         }
+        if self.scenario.has_three_phase() {
+            let counts = self.endings.counts;
+            self.counts &= counts.precommits > 0 && counts.commit_verdicts + counts.abort_verdicts > 0;
+        }
         let planted = !self.scenario.disks.are_durable();
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
         let least =
@@ -134,7 +149,21 @@ impl World {
         let pause = self.random.within(20_000..=900_000);
         self.schedule(pause, SimEvent::InjectFault);
         self.draw_ledger_lag();
+        self.draw_stall();
         self.inject_drawn_fault();
+    }
+
+    /// In a run with three-phase commit, may stall a group for long enough that the others appeal.
+    fn draw_stall(&mut self) {
+        if self.scenario.has_three_phase()
+            && self.faults.stalled().is_none()
+            && self.random.chance(STALL_PERCENT)
+        {
+            let (groups, duration_us) = (self.live_groups(), self.random.within(STALL_US));
+            if let Some(group) = self.random.pick(&groups) {
+                self.inject_traced(SimFault::Stall(group), duration_us);
+            }
+        }
     }
 
     pub(crate) fn inject_drawn_fault(&mut self) {
@@ -167,7 +196,7 @@ impl World {
                 let reads_all = place == 0
                     && !matches!(
                         *self.scenario.inner_plan(),
-                        Plan::CrashAt { .. } | Plan::CrashInPipeline(_)
+                        Plan::CrashAt { .. } | Plan::CrashInPipeline(_) | Plan::StopCoordinator { .. }
                     );
                 let wanted = match self.scenario.recovers() {
                     true => self.long_lived_owned_by(group, reads_all),
@@ -225,6 +254,13 @@ impl World {
         let World { nodes, random, .. } = self;
         if let Some(node) = nodes.get_mut(at) {
             node.crash(planned, random, &directory);
+        }
+        for group in self.live_groups() {
+            let is_member = |at: &usize| self.scenario.validator_index(group, *at).is_some();
+            let mut members = (0..self.nodes.len()).filter(is_member).filter_map(|at| self.nodes.get(at));
+            if members.all(|node| node.process.is_none()) {
+                self.locking.excuse(group, self.wall_ms());
+            }
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;

@@ -132,6 +132,8 @@ impl World {
     pub(crate) fn final_checks(&mut self) {
         if self.scenario.recovers() {
             self.audit_timeline();
+            let endings = self.recoveries.timeline.endings().map(|endings| self.endings = endings);
+            self.record_result(endings);
             self.record_result(self.recoveries.timeline.check_atomicity(&self.genesis, &self.ownership));
         }
         let result = self.recorder.check_history();
@@ -196,6 +198,8 @@ impl World {
             recoveries: self.recoveries.counts,
             reads: self.reads.counts,
             contracts: self.contracts.counts,
+            three_phase: self.endings.counts,
+            participant_locks: self.locking.of_participants,
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,

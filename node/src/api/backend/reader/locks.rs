@@ -1,6 +1,8 @@
 //! The query for locks held by cross-shard transactions.
 
 use super::Reader;
+use crate::api::backend::tracker::phase_of_step;
+use witan_ledger::Store;
 use witan_ledger::locks::{Delta, Mode};
 use witan_ledger::records::reading::{self, LockPlace, StoredLock};
 use witan_rpc::RpcError;
@@ -24,14 +26,14 @@ impl Reader {
             return Err(RpcError::CursorInvalid);
         }
         let owns = |key: &Key| self.ledgers.group_of(key) == group;
-        let (locks, next) =
-            reading::locks(self.ledgers.store(group)?, &owns, from.as_ref(), limit, MAX_RECORDS);
+        let store = self.ledgers.store(group)?;
+        let (locks, next) = reading::locks(store, &owns, from.as_ref(), limit, MAX_RECORDS);
         let next = next.map(|LockPlace { record, key }| LockNext { record: record.0, key: key.0 });
-        Ok(LockSlice { items: locks.into_iter().map(view).collect(), next })
+        Ok(LockSlice { items: locks.into_iter().map(|lock| view(lock, store)).collect(), next })
     }
 }
 
-fn view(lock: StoredLock) -> LockView {
+fn view(lock: StoredLock, store: &dyn Store) -> LockView {
     let (mode, delta) = match lock.mode {
         Mode::Read => (LockMode::Read, None),
         Mode::Write => (LockMode::Write, None),
@@ -43,5 +45,6 @@ fn view(lock: StoredLock) -> LockView {
         }
     };
     let (key, since_height) = (Blob::from(lock.key.0), lock.since_height);
-    LockView { key, tx_id: lock.id, mode, delta, since_height, encoding: None }
+    let phase = reading::three_phase_step(store, &lock.id).map(|step| phase_of_step(step).0);
+    LockView { key, tx_id: lock.id, mode, delta, since_height, encoding: None, phase }
 }

@@ -102,7 +102,7 @@ impl Tracker {
         decide(&groups) == Verdict::NeverRan
     }
 
-    fn searches_for(&self, tx: Subject) -> BTreeMap<GroupId, Search> {
+    pub(super) fn searches_for(&self, tx: Subject) -> BTreeMap<GroupId, Search> {
         let Some(root) = self.ledgers.stores.get(&GroupId::ROOT) else { return BTreeMap::new() };
         searches((&self.ledgers.directory(), &root.snapshot()), &self.ledgers.genesis.parameters, tx)
     }

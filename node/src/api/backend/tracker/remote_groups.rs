@@ -172,7 +172,12 @@ impl Tracker {
     }
 
     /// Queries the remote participants' progress on an undecided transaction.
-    async fn undecided_parts(&self, coordinator: GroupId, id: TxId, participants: &[GroupId]) -> Parts {
+    pub(super) async fn undecided_parts(
+        &self,
+        coordinator: GroupId,
+        id: TxId,
+        participants: &[GroupId],
+    ) -> Parts {
         let asked = participants.iter().copied().filter(|group| self.ledgers.remote.has(*group));
         let ask =
             |group| async move { (group, self.ledgers.remote.part(group, coordinator, id, None).await) };
@@ -259,5 +264,7 @@ fn off_wire(step: PartStep) -> Step {
         PartStep::Refused(height) => Step::Refused(height),
         PartStep::Applied(height) => Step::Applied(height),
         PartStep::Released(height) => Step::Released(height),
+        PartStep::Precommitted(height) => Step::Precommitted(height),
+        PartStep::Appealed(height) => Step::Appealed(height),
     }
 }

@@ -81,6 +81,7 @@ impl Tracker {
             applied,
             phases,
             proof: None,
+            witness: None,
         }
     }
 
@@ -103,7 +104,9 @@ impl Tracker {
         participants: &[GroupId],
         parts: &Parts,
     ) -> TxStatusView {
-        let asked = PhaseView { group, phase: Phase::Pending, height: Some(since) };
+        let own = self.ledgers.stores.get(&group).and_then(|store| reading::three_phase_step(store, id));
+        let (phase, height) = own.map_or((Phase::Pending, Some(since)), phase_of_step);
+        let asked = PhaseView { group, phase, height };
         let others = participants.iter().map(|other| self.phase_of(group, id, *other, None, parts));
         let phases = std::iter::once(asked).chain(others).collect();
         let group = Some(group);
@@ -154,14 +157,20 @@ impl Tracker {
             Some(store) => reading::step(store, coordinator, id, decision),
             None => parts.get(&group).map_or(Step::Asked, |(_, step)| *step),
         };
-        let (phase, height) = match step {
-            Step::Asked => (Phase::Asked, None),
-            Step::Prepared(height) => (Phase::Prepared, Some(height)),
-            Step::Refused(height) => (Phase::Refused, Some(height)),
-            Step::Applied(height) => (Phase::Applied, height),
-            Step::Released(height) => (Phase::Released, height),
-        };
+        let (phase, height) = phase_of_step(step);
         PhaseView { group, phase, height }
+    }
+}
+
+pub(crate) fn phase_of_step(step: Step) -> (Phase, Option<Height>) {
+    match step {
+        Step::Asked => (Phase::Asked, None),
+        Step::Prepared(height) => (Phase::Prepared, Some(height)),
+        Step::Refused(height) => (Phase::Refused, Some(height)),
+        Step::Applied(height) => (Phase::Applied, height),
+        Step::Released(height) => (Phase::Released, height),
+        Step::Precommitted(height) => (Phase::Precommitted, Some(height)),
+        Step::Appealed(height) => (Phase::Appealed, Some(height)),
     }
 }
 

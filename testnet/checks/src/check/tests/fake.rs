@@ -477,7 +477,7 @@ impl Source for FakeNode {
         world.extend(group);
         let id = world.transactions.keys().next().copied().unwrap_or_default();
         let (key, mode) = (b"locked".to_vec().into(), LockMode::Write);
-        Ok(vec![LockView { key, tx_id: id, mode, delta: None, since_height: 3, encoding: None }])
+        Ok(vec![LockView { key, tx_id: id, mode, delta: None, since_height: 3, encoding: None, phase: None }])
     }
 
     async fn balances(&self) -> Answer<Balances> {

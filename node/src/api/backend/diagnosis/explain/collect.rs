@@ -7,6 +7,7 @@ use super::situation::{Accused, Fill, GroupSituation, Link, Lock, Member, Remote
 use super::words::describe_fault;
 use super::{explain, health};
 use crate::api::backend::diagnosis::Diagnosis;
+use crate::api::backend::tracker::phase_of_step;
 use crate::chaos::faults::ActiveFault;
 use crate::runtime::shared::View;
 use std::cmp::Reverse;
@@ -299,7 +300,10 @@ impl Diagnosis {
                     store.header(since_height.max(store.floor())).map_or(now_ms, |header| header.time_ms);
                 let age = Duration::from_millis(now_ms.saturating_sub(since_ms));
                 let (group, key) = (*group, shown(&key));
-                held.push(Lock { group, key, more: 0, transaction, since_height, age, awaits });
+                let phase = reading::three_phase_step(store, &id).map(|step| phase_of_step(step).0);
+                let awaits =
+                    if phase == Some(witan_rpc::Phase::Appealed) { vec![GroupId::ROOT] } else { awaits };
+                held.push(Lock { group, key, more: 0, transaction, since_height, age, awaits, phase });
             }
         }
         held.sort_by_key(|lock| Reverse(lock.age));

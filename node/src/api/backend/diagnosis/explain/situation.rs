@@ -190,6 +190,8 @@ pub(super) struct Lock {
     pub(super) age: Duration,
     /// The groups whose messages are needed to release the lock.
     pub(super) awaits: Vec<GroupId>,
+    /// Its phase in this group, under three-phase commit.
+    pub(super) phase: Option<witan_rpc::Phase>,
 }
 
 /// A validator that equivocated.

@@ -83,6 +83,7 @@ fn lock(awaits: u32) -> Lock {
         since_height: 7,
         age: Duration::from_secs(8),
         awaits: vec![GroupId(awaits)],
+        phase: None,
     }
 }
 
@@ -473,6 +474,14 @@ fn a_locked_key_reports_the_members_of_the_coordinating_group() {
         ),
         (young, true, &[], "n0 is healthy"),
     ]);
+}
+
+#[test]
+fn a_lock_in_a_group_without_a_quorum_blames_no_other_group() {
+    let locks = vec![Lock { phase: Some(witan_rpc::Phase::Precommitted), ..lock(2) }];
+    let findings = explain(&Situation { locks, ..missing(&["n2", "n3"]) }).findings;
+    let text = &findings.iter().find(|it| it.reason == "LOCKED_KEY").unwrap().text;
+    assert!(text.contains("group 1 can't decide without them") && text.ends_with("8.0 s ago."), "{text}");
 }
 
 #[test]

@@ -433,7 +433,10 @@ pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
 /// Reports keys that remain locked while waiting for another group.
 pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
     for lock in situation.locks.iter().filter(|lock| lock.age >= OLD_LOCK).take(MAX_LOCKS) {
-        let Lock { group, key, more, transaction, since_height, age, awaits } = lock;
+        let Lock { group, key, more, transaction, since_height, age, awaits, phase } = lock;
+        // A group without a quorum releases nothing, whatever the others have sent it.
+        let is_stalled = !missing_of(situation, &[*group]).is_empty();
+        let awaits = if is_stalled { &[*group][..] } else { awaits };
         let missing = missing_of(situation, awaits);
         let awaited = groups_named(awaits);
         let why = if missing.is_empty() {
@@ -448,9 +451,18 @@ pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
         };
         let keys = if *more > 0 { format!("{key} and {more} more keys") } else { key.clone() };
         let age = seconds(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+        let three_phase = phase.filter(|_| !is_stalled).map_or(String::new(), |phase| match phase {
+            witan_rpc::Phase::Appealed => {
+                " It uses three-phase commit, and has appealed to the root group.".into()
+            }
+            _ => format!(
+                " It uses three-phase commit and is {}, so the root group will decide it soon.",
+                phase.name()
+            ),
+        });
         let text = format!(
             "{why}, so transaction {transaction} has kept {keys} of group {group} locked since block \
-             {since_height}, {age} ago."
+             {since_height}, {age} ago.{three_phase}"
         );
         let fix = if missing.is_empty() {
             format!(
