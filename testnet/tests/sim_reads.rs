@@ -43,9 +43,11 @@ fn reads_are_strictly_serializable_under_faults_attackers_and_moves() {
 
 #[test]
 fn every_engine_serves_reads_by_a_poll_on_members_and_followers() {
-    let scenario = |engine| Scenario::of(1, 4).with(engine).sharded(2).with_reads();
-    for report in hold_every_promise(EngineKind::ALL.map(scenario).to_vec()) {
-        assert!(calm_share(std::slice::from_ref(&report)) >= 85, "{:?}: {:?}", report.engine, report.reads);
+    for engine in EngineKind::ALL {
+        // A run has only about 40 calm reads, so its own share varies widely.
+        let scenario = |seed| Scenario::of(seed, 4).with(engine).sharded(2).with_reads();
+        let share = calm_share(&hold_every_promise((1..=3).map(scenario).collect()));
+        assert!(share >= 85, "{engine:?}: {share}%");
     }
 }
 

@@ -469,9 +469,10 @@ async fn a_locked_key_is_told_with_those_who_keep_it_locked(testnet: &mut Testne
     for node in ["n0", "n1"] {
         testnet.network.start(node).unwrap();
     }
-    for node in ["n0", "n2"] {
+    // n2 hosts both groups, and the coordinator's lock is the older one.
+    for (node, group, locked) in [("n0", GROUP, &locked), ("n2", GroupId(2), &coordinated)] {
         let found = finds(testnet, node, "LOCKED_KEY", &["n4", "n5"]).await;
-        assert_eq!(found.group, Some(GROUP));
+        assert_eq!(found.group, Some(group));
         assert!(
             found.text.contains(&format!("\"{locked}\"")) && found.fix.contains("start n4 n5"),
             "{found:?}"
