@@ -15,7 +15,7 @@ FROM ?= 0.1.1
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase
+.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase sim-signers
 
 ## Builds target/release/witan.
 build: install
@@ -147,6 +147,13 @@ sim-contracts:
 THREE_PHASE_SEEDS ?= 1..500
 sim-three-phase:
 	WITAN_THREE_PHASE_SEEDS=$(THREE_PHASE_SEEDS) $(CAMPAIGN) sim_three_phase::campaign -- --nocapture
+
+## The simulator with remote signers: SIGNER_SEEDS with twins under both BFT engines, and SIGNER_FEATURE_SEEDS with all features.
+SIGNER_SEEDS ?= 1..500
+SIGNER_FEATURE_SEEDS ?= 1..140
+sim-signers:
+	WITAN_SIGNER_SEEDS=$(SIGNER_SEEDS) WITAN_SIGNER_FEATURE_SEEDS=$(SIGNER_FEATURE_SEEDS) \
+		$(CAMPAIGN) sim_signers::campaign -- --nocapture
 
 ## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
 FAILOVER_SEEDS ?= 1..3000

@@ -32,6 +32,8 @@ ROWS: dict[str, tuple[str, list[str]]] = {
     "across-0": ("--shards 2 --across 0 --samples 0", ["tx_per_s"]),
     "across-100": ("--shards 2 --across 100 --samples 0", ["tx_per_s"]),
     "trickle": ("--workload trickle", ["p50_ms"]),
+    "one-client-bft": ("--workload one-client --engine hotstuff --nodes 4", ["p50_ms"]),
+    "one-client-pbft": ("--workload one-client --engine pbft --nodes 4", ["p50_ms"]),
     "one-client": ("--workload one-client", ["p50_ms"]),
     "many-clients": ("--workload many-clients", ["tx_per_s"]),
     "wan-4": ("--link delay=50ms --target 3s", ["tx_per_s"]),
@@ -44,13 +46,13 @@ ROWS: dict[str, tuple[str, list[str]]] = {
 }
 
 
-def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
+def measure(witan: str, node: str, row: str, seconds: int, extra: list[str]) -> dict[str, float]:
     flags, fields = ROWS[row]
     # The report does not count the transactions of a warm-up, but the ledger holds them.
     warm_up = "0s" if "ledger_per_byte" in fields else "3s"
     with tempfile.TemporaryDirectory(prefix=".witan-bench-", dir=".") as folder:
         command = [witan, "bench", "--json", "--dir", folder, "--node-binary", node, *flags.split()]
-        command += ["--warm-up", warm_up, "--for", f"{seconds}s"]
+        command += ["--warm-up", warm_up, "--for", f"{seconds}s", *extra]
         ran = subprocess.run(command, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
             sys.exit(f"{row} on {node}: {ran.stderr}")
@@ -74,16 +76,16 @@ def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
 def compare(args: argparse.Namespace, row: str) -> Iterator[str]:
     old: list[dict[str, float]] = []
     new: list[dict[str, float]] = []
-    sides = [(args.baseline, old), (args.witan, new)]
+    sides = [(args.baseline, [], old), (args.witan, ["--signers"] if args.signers else [], new)]
     for _ in range(args.rounds):
-        for node, runs in sides:
-            runs.append(measure(args.witan, node, row, args.seconds))
+        for node, extra, runs in sides:
+            runs.append(measure(args.witan, node, row, args.seconds, extra))
         sides.reverse()
     for field in ROWS[row][1]:
         before, after = (statistics.median(run[field] for run in runs) for runs in (old, new))
         ratios = [ours[field] / theirs[field] for theirs, ours in zip(old, new, strict=True) if theirs[field]]
         spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})" if ratios else "-"
-        yield f"{row:<13} {field:<16} {before:>10,.2f} {after:>10,.2f}  {spread}"
+        yield f"{row:<15} {field:<16} {before:>10,.2f} {after:>10,.2f}  {spread}"
 
 
 def main() -> None:
@@ -93,10 +95,11 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="pairs of runs (5)")
     parser.add_argument("--for", dest="seconds", type=int, default=10, help="seconds of each measurement (10)")
     parser.add_argument("--only", nargs="+", choices=ROWS, default=list(ROWS), help="the rows to measure (all)")
+    parser.add_argument("--signers", action="store_true", help="give the nodes of WITAN remote signers")
     args = parser.parse_args()
     if min(args.rounds, args.seconds) < 1:
         parser.error("--rounds and --for are at least 1")
-    print(f"{'WORKLOAD':<13} {'FIGURE':<16} {'BASELINE':>10} {'WITAN':>10}  RATIO", flush=True)
+    print(f"{'WORKLOAD':<15} {'FIGURE':<16} {'BASELINE':>10} {'WITAN':>10}  RATIO", flush=True)
     for row in args.only:
         print(*compare(args, row), sep="\n", flush=True)
 

@@ -18,6 +18,7 @@ NEEDRESTART = DEPLOY / "needrestart/witan.conf"
 NEEDRESTART_CONFFILE = "etc/needrestart/conf.d/witan.conf"
 FILES = {
     "lib/systemd/system/witan.service": DEPLOY / "systemd/witan.service",
+    "lib/systemd/system/witan-signer.service": DEPLOY / "systemd/witan-signer.service",
     "share/witan/alerts.yml": DEPLOY / "prometheus/alerts.yml",
     "share/witan/grafana.json": DEPLOY / "grafana/witan.json",
     "share/witan/needrestart.conf": NEEDRESTART,

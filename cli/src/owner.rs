@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use witan_node::home::Home;
+use witan_node::signer::SignerHome;
 
 /// The paths that name a home's user, most reliable first. Keys and the folder itself may be mounts that belong to root.
 const WITNESSES: [&str; 4] = ["data/LOCK", "data", "keys/node.key", "."];
@@ -46,7 +47,9 @@ pub(crate) fn home_of(mut matches: &ArgMatches, network: &Path) -> Option<PathBu
 fn home_of_key(key: &Path) -> Option<PathBuf> {
     let key = std::path::absolute(key).ok()?;
     let home = Home::new(key.parent().filter(|folder| folder.ends_with("keys"))?.parent()?);
-    let is_home = [home.node_key_path(), home.config_path()].iter().any(|it| it.exists());
+    let is_home = [home.node_key_path(), home.config_path(), SignerHome::new(home.root()).identity_path()]
+        .iter()
+        .any(|it| it.exists());
     is_home.then(|| home.root().to_owned())
 }
 

@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use witan_types::{
     Block, BlockId, ChainId, Committee, Domain, EngineKind, Epoch, FaultModel, GroupId, Header, Height,
-    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, SignerSet, ValidatorIndex, View, Wire,
+    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, Signature, SignerSet, ValidatorIndex, View,
+    Wire,
 };
 
 /// A record's place in the consensus log: ascending by one from the first record an epoch ever wrote.
@@ -54,7 +55,7 @@ pub struct Setup {
     pub committee: Committee,
     /// This validator's place.
     pub me: ValidatorIndex,
-    /// This validator's key.
+    /// This validator's key. If it is [remote](SecretKey::remote), see [`Engine::unsigned`].
     pub key: SecretKey,
     /// The block the epoch starts from: counts as round, view and term 0 whatever its tag.
     pub base: Header,
@@ -203,6 +204,27 @@ pub struct Evidence {
     pub second: witan_types::Signed,
 }
 
+/// A statement that waits for a remote signer.
+#[derive(Clone, PartialEq, Eq, Debug, borsh::BorshSerialize, borsh::BorshDeserialize)]
+pub struct Unsigned {
+    /// The bytes to sign, domain included.
+    #[borsh(deserialize_with = "witan_types::codec::bounded_bytes::<{ Unsigned::MAX_BYTES }, _>")]
+    pub bytes: Vec<u8>,
+    /// The round that a HotStuff vote locks, which its bytes omit: at least its parent's. Otherwise 0.
+    pub lock: u64,
+}
+
+impl Unsigned {
+    /// The size limit of a statement. The largest is a PBFT view change.
+    pub const MAX_BYTES: usize = 2_048;
+}
+
+impl From<Vec<u8>> for Unsigned {
+    fn from(bytes: Vec<u8>) -> Unsigned {
+        Unsigned { bytes, lock: 0 }
+    }
+}
+
 /// What goes into an engine.
 #[expect(clippy::large_enum_variant, reason = "inputs are consumed one by one, never stored in numbers")]
 #[derive(Clone, Debug)]
@@ -233,6 +255,8 @@ pub enum Input<E: Engine> {
     /// The other members that are connected and take part in [vote collection](crate::fanout). Only large groups receive
     /// it, whenever it changes.
     Collectors(SignerSet),
+    /// The signer's verified signature for one of [`Engine::unsigned`], or `None` if it has refused. A stale one is ignored.
+    Signed(Unsigned, Option<Signature>),
 }
 
 /// An engine's request for a view without some members.
@@ -375,6 +399,12 @@ pub trait Engine: Sized + Debug {
     /// This member's [mark](crate::marks). Without one, it takes no part in polls.
     fn mark(&self) -> Option<Mark> {
         None
+    }
+
+    /// The statements that a remote key has left blank and whose records are durable, in the order in which they must be
+    /// signed. The engine neither sends nor counts one before its [`Input::Signed`].
+    fn unsigned(&self) -> Vec<Unsigned> {
+        Vec::new()
     }
 
     /// Takes one input. Total: no input makes it fail or panic.

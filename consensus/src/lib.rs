@@ -42,13 +42,18 @@
 //! [`fanout`] (vote collection in large groups), [`statement`] (what a host needs to skip surplus votes),
 //! [`marks`] (the rule for reads without a block), `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
 //!
+//! With a remote signer, the BFT engines persist their statements unsigned (`blanks.rs`), and the signer's [`guard`]
+//! decides whether to sign them.
+//!
 //! [`with_engine!`] registers the engines. [`kit`] tests any engine, and `examples/sequencer.rs` is a small one.
 
+mod blanks;
 mod chain;
 pub mod engine;
 pub mod equivocation;
 pub mod fanout;
 pub mod fetch;
+pub mod guard;
 pub mod hotstuff;
 pub mod kit;
 pub mod marks;

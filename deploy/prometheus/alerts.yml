@@ -37,6 +37,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not voting"
           description: Run witan explain against the node.
+      - alert: WitanSignerUnavailable
+        expr: witan_problem{reason="SIGNER_UNAVAILABLE"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot sign"
+          description: Run witan signer status on its signer, and witan explain against the node.
+      - alert: WitanSignerRefuses
+        expr: increase(witan_signer_refusals_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The signer of {{ $labels.instance }} refuses its statements"
+          description: Look for a second copy of the node in witan signer status.
       - alert: WitanValidatorMissesVotes
         expr: max by (job, validator) (increase(witan_missed_votes_total[3m])) > 0
         for: 5m

@@ -83,6 +83,22 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanClockSkew"}', value: 1}]}
+  - name: WitanSignerUnavailable
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_problem{reason="SIGNER_UNAVAILABLE"}', values: 0x20 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanSignerUnavailable"}', value: 1}]}
+  - name: WitanSignerRefuses
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_signer_refusals_total', values: 0x40 3x20}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanSignerRefuses"}', value: 1}]}
   - name: WitanSlowDisk
     interval: 30s
     input_series:

@@ -3,7 +3,7 @@
 set -eu
 
 [ "$(systemd-detect-virt --container)" = systemd-nspawn ] || { echo "error: run make test-deb instead" >&2 && exit 1; }
-trap '[ $? = 0 ] || journalctl --unit witan --lines 30 --no-pager' EXIT
+trap '[ $? = 0 ] || journalctl --unit witan --unit witan-signer --lines 30 --no-pager' EXIT
 # In this mode needrestart restarts services without asking.
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a
 export WITAN_HOME=/var/lib/witan WITAN_RPC=http://127.0.0.1:27001
@@ -64,6 +64,22 @@ kill -KILL "$(unit MainPID)"
 until [ "$(unit NRestarts) $(unit SubState)" = "1 running" ]; do sleep 1; done
 write_and_read crashed
 
+echo "--- move the key to a signer, as in docs/signer.md"
+install -m 600 -o witan-signer /etc/witan/password /var/lib/witan/genesis.json /var/lib/witan/keys/validator.key /etc/witan-signer
+runuser -u witan-signer -- witan signer init --home /var/lib/witan-signer --chain /etc/witan-signer/genesis.json \
+    --key /etc/witan-signer/validator.key --password-file /etc/witan-signer/password
+rm /etc/witan-signer/genesis.json /etc/witan-signer/validator.key
+systemctl enable --now witan-signer
+systemctl stop witan
+witan config set signer.address=/run/witan-signer/signer.sock
+rm /var/lib/witan/keys/validator.key
+systemctl start witan
+write_and_read signed
+expect "the node's user cannot read the key" "$(as_witan cat /var/lib/witan-signer/keys/validator.key 2>&1 | grep -c denied)" 1
+kill -KILL "$(systemctl show witan-signer --value --property MainPID)"
+write_and_read signer-crashed
+witan signer status --home /var/lib/witan-signer
+
 echo "--- reinstall without the needrestart override"
 pid=$(unit MainPID)
 mv $override override.conf
@@ -79,17 +95,18 @@ expect "the node is stopped and its unit gone" "$(unit ActiveState) $(unit LoadS
 [ ! -e "/proc/$pid" ]
 before=$(files)
 package purge witan
-expect "only keys and data remain" "$(find /etc /usr -name '*witan*')" /etc/witan
+expect "only keys and data remain" "$(find /etc /usr -name '*witan*' | sort | xargs)" "/etc/witan /etc/witan-signer"
 expect "a purge changes neither" "$(files)" "$before"
 
 echo "--- install again"
 package install /packages/new/*.deb
-systemctl enable --now witan
+systemctl enable --now witan-signer witan
 write_and_read reinstalled
 
 echo "--- install on a machine without the user"
 package purge witan
-rm -r /var/lib/witan /etc/witan
+rm -r /var/lib/witan /etc/witan /var/lib/witan-signer /etc/witan-signer
+userdel witan-signer
 userdel witan
 package install /packages/new/*.deb
 expect "the folders are private" "$(stat -c '%U %a' /var/lib/witan /etc/witan | uniq)" "witan 700"

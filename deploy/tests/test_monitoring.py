@@ -25,6 +25,8 @@ UNSTAGED = {
     "WitanCertificateExpiring",
     "WitanCertificateInvalid",
     "WitanReloadFailed",
+    "WitanSignerUnavailable",
+    "WitanSignerRefuses",
 }
 # Replaces the rules' windows and offsets of under ten minutes, in seconds.
 WINDOW = 5

@@ -26,12 +26,13 @@ class PackageTest(unittest.TestCase):
         self.assertLess({"share/man/man1/witan-start.1.gz", "share/bash-completion/completions/witan"}, packaged)
         self.assertIn("libc6 (>=", run("dpkg-deb", "--field", self.deb, "Depends"))
 
-    def test_the_unit_is_valid_and_hardened(self):
-        unit = self.folder / "witan.service"
-        text = (self.prefix / "lib/systemd/system/witan.service").read_text()
-        unit.write_text(text.replace("=/usr/", f"={self.prefix}/"))
-        self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
-        run("systemd-analyze", "security", "--offline=true", "--threshold=25", unit)
+    def test_the_units_are_valid_and_hardened(self):
+        for name in ["witan.service", "witan-signer.service"]:
+            unit = self.folder / name
+            text = (self.prefix / "lib/systemd/system" / name).read_text()
+            unit.write_text(text.replace("=/usr/", f"={self.prefix}/"))
+            self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
+            run("systemd-analyze", "security", "--offline=true", "--threshold=25", unit)
 
     def test_the_packaged_binary_starts_a_local_network(self):
         witan, empty = self.prefix / "bin/witan", self.enterContext(tempfile.TemporaryDirectory())

@@ -15,9 +15,10 @@ pub use document::SettingInfo;
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
 pub use setting::{
-    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode,
+    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, SignerAddress, Switch,
+    SyncMode,
 };
-pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing, Tracing};
+pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Signer, Storage, Syncing, Tracing};
 
 use std::collections::BTreeMap;
 use std::path::Path;

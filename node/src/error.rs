@@ -230,6 +230,9 @@ pub enum NodeError {
         /// The problems.
         why: String,
     },
+    /// A remote signer cannot start, or a node cannot start with its signer. The text has the cause and the remedy.
+    #[error("{0}")]
+    Signer(String),
 }
 
 fn network_remedy(error: &NetworkError) -> &'static str {

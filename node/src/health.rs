@@ -4,5 +4,6 @@ pub(crate) mod backlog;
 pub(crate) mod disk;
 pub(crate) mod metrics;
 pub(crate) mod progress;
+pub(crate) mod signer;
 pub(crate) mod space;
 pub(crate) mod traces;

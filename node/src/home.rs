@@ -8,6 +8,7 @@
 //! keys/node.key        the network identity key
 //! keys/validator.key   the consensus signing key; a node without one is a follower
 //! keys/validator-next.key   the key that replaces it, during a rotation
+//! keys/validator.pub   with a remote signer, its public keys, in place of those two
 //! data/                the databases, the process lock and the admin socket
 //! ```
 
@@ -128,6 +129,18 @@ impl Home {
     /// Returns the path of the key that replaces the consensus signing key during a rotation.
     pub fn next_validator_key_path(&self) -> PathBuf {
         self.keys_path().join("validator-next.key")
+    }
+
+    /// Returns the path of the list of a remote signer's public keys.
+    pub fn signer_keys_path(&self) -> PathBuf {
+        self.keys_path().join("validator.pub")
+    }
+
+    /// Returns whether the node has a validator key, here or at a remote signer.
+    pub fn has_validator_key(&self) -> bool {
+        self.validator_key_path().exists()
+            || self.signer_keys_path().exists()
+            || self.config(&Overrides::default()).is_ok_and(|config| config.signer.address.0.is_some())
     }
 
     /// Returns the path of the file that makes a validator ask for its vote back when it starts.

@@ -14,6 +14,7 @@
 //! | `ingress` | verification of incoming messages and transactions |
 //! | `remote` | proved reads and forwarded transactions for groups hosted elsewhere |
 //! | `state_sync` | fetching snapshots from peers, and serving them |
+//! | [`signer`] | the remote signer's process, and the node's connection to it |
 //! | `runtime` | the event loop, disk writers, tree checkpoints and outgoing messages |
 //! | [`maintenance`] | snapshot files, disk usage and verification |
 //! | [`prune`] | deletion of old blocks |
@@ -54,6 +55,7 @@ pub mod prune;
 mod remote;
 mod run;
 mod runtime;
+pub mod signer;
 mod state_sync;
 pub mod tokens;
 mod topology;

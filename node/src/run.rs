@@ -42,6 +42,7 @@ use crate::runtime::hashing;
 use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
+use crate::signer::client::{self, Endpoint};
 use crate::state_sync::{Inboxes, Installer};
 use crate::tokens::TokenFiles;
 use crate::topology::{Stores, Topology, possible_groups};
@@ -108,14 +109,25 @@ fn start_and_serve(
     let home = &home.with_access(Access::of(&config));
     logging::start(&config).map_err(NodeError::Thread)?;
     let (genesis, incarnation) = (home.genesis()?, home.incarnation()?);
+    identity::require_no_secret(home, &config)?;
     let load = || Ok::<_, NodeError>((home.keys(password)?, home.next_validator_key(password)?));
     let (keys, next_key) = signals.while_prompting(load)?;
-    let validator_keys: Vec<SecretKey> = keys.validator.iter().cloned().chain(next_key).collect();
+    let signer = config.signer.address.0.as_ref();
+    let signer = signer.map(|it| Endpoint::new(home.root(), it, &keys.node, genesis.chain())).transpose()?;
     let lock = home.lock()?;
     priority::start_storage_threads().map_err(NodeError::Thread)?;
     log_exposure(&config, &genesis);
     let storage = open_storage(home, &config, &genesis)?;
     let directory = Directory::read(&genesis, &storage.ledger(GroupId::ROOT));
+    let validator_keys: Vec<SecretKey> = match &signer {
+        Some(signer) => {
+            identity::remote_keys(home, signer, &directory, keys.node_id(), config.node.newcomer)?
+        }
+        None => keys.validator.iter().cloned().chain(next_key).collect(),
+    };
+    if signer.is_some() {
+        storage.consensus_log().allow_unsigned()?;
+    }
     let public_keys: Vec<_> = validator_keys.iter().map(SecretKey::public).collect();
     if identity::check(&directory, keys.node_id(), &public_keys, config.node.newcomer)? {
         storage.require_original()?;
@@ -131,9 +143,18 @@ fn start_and_serve(
         mark_unhosted(storage.ledger_db().dir(), group, !hosted.contains(&group));
     }
     let (config, genesis, topology) = (&config, &genesis, Topology::new(directory, hosted));
-    let node =
-        Starting { home, config, genesis, incarnation, topology, keys: &keys, validator_keys, signals }
-            .start(lock, storage)?;
+    let node = Starting {
+        home,
+        config,
+        genesis,
+        incarnation,
+        topology,
+        keys: &keys,
+        validator_keys,
+        signer,
+        signals,
+    }
+    .start(lock, storage)?;
     node.serve(signals)
 }
 
@@ -175,6 +196,7 @@ struct Starting<'a> {
     keys: &'a Keys,
     /// The validator key and, during a rotation, the next one.
     validator_keys: Vec<SecretKey>,
+    signer: Option<Endpoint>,
     signals: &'a Signals,
 }
 
@@ -228,6 +250,9 @@ impl Starting<'_> {
         };
         let (forward, misrouted) = tokio::sync::mpsc::channel(MAX_FORWARDED_LISTS);
         let event_loop = event_loop.forwarding_to(forward).caching(SharedSignatures(signatures));
+        let to_sign = self.signer.clone().zip(shared.signer.clone());
+        let to_sign = to_sign.map(|(signer, watch)| client::start(signer, watch, commands.clone()));
+        let event_loop = event_loop.signing_through(to_sign.transpose().map_err(NodeError::Thread)?);
         let event_loop = self.start_loop(event_loop, inbox, &installer, &peer_verifier.senders)?;
         let ledgers = installer.ledgers.clone();
         let background = Background::start(installer, tasks.1, &network, inboxes)?;
@@ -304,6 +329,7 @@ impl Starting<'_> {
     fn shared(&self) -> Result<Shared, NodeError> {
         let mut shared = Shared::new();
         shared.tracer = Tracer::start(self.config, self.keys.node_id(), self.genesis.chain())?;
+        shared.signer = self.signer.as_ref().map(|_| Arc::default());
         Ok(shared)
     }
 
@@ -313,7 +339,7 @@ impl Starting<'_> {
         writers: Writers,
         shared: &Arc<Shared>,
     ) -> Result<EventLoop, NodeError> {
-        let (directory, key) = (self.topology.directory.get(), self.keys.validator.clone());
+        let (directory, key) = (self.topology.directory.get(), self.validator_keys.first().cloned());
         let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &directory, key);
         let members = directory.groups().map(|(group, _)| (group, directory.nodes(group))).collect();
         let outbound = Outbound::new(members, network.clone(), injector);

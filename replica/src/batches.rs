@@ -39,6 +39,9 @@ use witan_types::{
 /// A batch not executed after this long is retransmitted, and its transactions may be proposed inline.
 const OVERDUE: Duration = Duration::from_secs(3);
 
+/// The most acknowledgements that wait for a remote signer. The oldest is dropped, which is like losing the message.
+const MAX_UNSIGNED: usize = 128;
+
 /// The batches known to this node, and the decided blocks that wait for them.
 #[derive(Debug)]
 pub(crate) struct Batches {
@@ -48,18 +51,13 @@ pub(crate) struct Batches {
     /// The digest of the last batch created here.
     newest: Option<Hash>,
     decided: VecDeque<Arc<Block>>,
+    /// The acknowledgements that wait for the remote signer, each with its recipient, which may be this node.
+    unsigned: VecDeque<(BatchName, NodeId)>,
 }
 
 /// Whether this node creates batches. Crash-fault groups gain nothing from availability certificates.
 fn makes_batches<S>(cx: &Context<S>) -> bool {
     cx.members.is_bft() && cx.has_engine
-}
-
-fn acknowledge<S>(cx: &Context<S>, step: &mut Step, name: BatchName, to: NodeId) {
-    if let Some((by, key)) = cx.members.signer() {
-        let signature = name.sign(&cx.members.holders(), key);
-        step.send(Recipient::Node(to), Class::Consensus, &Message::BatchHeld { name, by, signature });
-    }
 }
 
 fn send_unbatched<S>(cx: &Context<S>, step: &mut Step, pool: &mut Pool, list: Vec<IdentifiedTransaction>) {
@@ -69,8 +67,8 @@ fn send_unbatched<S>(cx: &Context<S>, step: &mut Step, pool: &mut Pool, list: Ve
 
 impl Batches {
     pub(crate) fn new(min_batch_bytes: usize) -> Batches {
-        let (store, bypass, decided) = Default::default();
-        Batches { store, buffer: Buffer::new(min_batch_bytes), bypass, newest: None, decided }
+        let (store, bypass, decided, unsigned) = Default::default();
+        Batches { store, buffer: Buffer::new(min_batch_bytes), bypass, newest: None, decided, unsigned }
     }
 
     pub(crate) fn store(&self) -> &BatchStore {
@@ -99,7 +97,7 @@ impl Batches {
         for (number, bytes) in stored {
             match self.store.restore(step.now.tick, number, &bytes) {
                 Some((author, name)) if cx.members.own_index() == Some(author) && cx.members.is_bft() => {
-                    self.acknowledge_own(cx, step, pool, &name);
+                    self.acknowledge(cx, step, pool, name, cx.members.own_node());
                 }
                 Some(_) => {}
                 None => step.effects.forget_batches.push(number),
@@ -110,7 +108,7 @@ impl Batches {
     /// Starts an epoch: drops the blocks that the old engine decided too late, and returns the transactions of all
     /// unexecuted batches to the mempool.
     pub(crate) fn on_epoch<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
-        (self.decided, self.bypass, self.newest) = Default::default();
+        (self.decided, self.bypass, self.newest, self.unsigned) = Default::default();
         self.buffer.take(step.now);
         let latest = cx.latest_expiry(step.now);
         for tx in self.store.retire_all() {
@@ -191,7 +189,7 @@ impl Batches {
         let VerifiedBatch { author, name, transactions, encoding } = batch;
         if self.store.is_durable(&name) {
             // A retransmission means that the sender has not received the acknowledgement.
-            acknowledge(cx, step, name, from);
+            self.acknowledge(cx, step, pool, name, from);
             return false;
         }
         let latest = cx.latest_expiry(step.now);
@@ -215,7 +213,7 @@ impl Batches {
         step.effects.batches.push(self.store.insert(step.now.tick, author, name, transactions, &encoding));
         self.store.reserve(&name.digest);
         if cx.mutant.is(PlantedFault::HeldBeforeDurable) {
-            acknowledge(cx, step, name, from);
+            self.acknowledge(cx, step, pool, name, from);
         }
         true
     }
@@ -229,23 +227,62 @@ impl Batches {
         number: u64,
     ) {
         for (author, name) in self.store.durable_up_to(number) {
-            if cx.members.own_index() == Some(author) {
-                self.acknowledge_own(cx, step, pool, &name);
-            } else if let Some(node) = cx.members.node(author) {
-                acknowledge(cx, step, name, node);
+            if let Some(node) = cx.members.node(author) {
+                self.acknowledge(cx, step, pool, name, node);
             }
         }
     }
 
-    fn acknowledge_own<S: Store>(
+    fn acknowledge<S: Store>(
         &mut self,
         cx: &Context<S>,
         step: &mut Step,
         pool: &mut Pool,
-        name: &BatchName,
+        name: BatchName,
+        to: NodeId,
     ) {
-        if let Some((me, key)) = cx.members.signer() {
-            self.on_acknowledged(cx, step, pool, name, (me, name.sign(&cx.members.holders(), key)));
+        let Some((by, key)) = cx.members.signer() else { return };
+        if !key.is_remote() {
+            self.deliver(cx, step, pool, (name, to), (by, name.sign(&cx.members.holders(), key)));
+        } else if !self.unsigned.contains(&(name, to)) {
+            self.unsigned.push_back((name, to));
+            self.unsigned.drain(..self.unsigned.len().saturating_sub(MAX_UNSIGNED));
+        }
+    }
+
+    fn deliver<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        (name, to): (BatchName, NodeId),
+        (by, signature): (ValidatorIndex, Signature),
+    ) {
+        if to == cx.members.own_node() {
+            self.on_acknowledged(cx, step, pool, &name, (by, signature));
+        } else {
+            step.send(Recipient::Node(to), Class::Consensus, &Message::BatchHeld { name, by, signature });
+        }
+    }
+
+    /// The batches whose acknowledgement waits for the remote signer.
+    pub(crate) fn unsigned(&self) -> impl Iterator<Item = &BatchName> {
+        self.unsigned.iter().map(|(name, _)| name)
+    }
+
+    /// Delivers an acknowledgement that the signer has answered, unless the batch was deleted meanwhile.
+    pub(crate) fn on_signed<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        name: BatchName,
+        signed: Option<(ValidatorIndex, Signature)>,
+    ) {
+        let index = self.unsigned.iter().position(|(waiting, _)| *waiting == name);
+        let waiting = index.and_then(|index| self.unsigned.remove(index));
+        if let Some((waiting, signed)) = waiting.zip(signed).filter(|_| self.store.is_durable(&name)) {
+            self.deliver(cx, step, pool, waiting, signed);
         }
     }
 

@@ -5,6 +5,7 @@ use crate::faults::Mutant;
 use crate::membership::Membership;
 use crate::message::{Message, tag_epoch};
 use crate::peers::Peers;
+use crate::signer::SignerView;
 use crate::verify::{NoCache, SharedSignatures, SignatureCache, wrong_signatures};
 use std::sync::Arc;
 use witan_ledger::{Directory, Executed, Ledger, Store};
@@ -24,7 +25,38 @@ pub(crate) struct Context<S> {
     pub(crate) stretch: u32,
     pub(crate) round: Round,
     pub(crate) signatures: Option<SharedSignatures>,
+    /// The remote signer, while it is connected.
+    pub(crate) signer: Option<Arc<SignerView>>,
     pub(crate) mutant: Mutant,
+}
+
+impl<S> Context<S> {
+    pub(crate) fn new(
+        members: Membership,
+        directory: Arc<Directory>,
+        ledger: Ledger<S>,
+        mutant: Mutant,
+    ) -> Context<S> {
+        let (peers, round, signatures, signer) = Default::default();
+        Context {
+            members,
+            directory,
+            ledger,
+            peers,
+            has_engine: false,
+            stretch: 1,
+            round,
+            signatures,
+            signer,
+            mutant,
+        }
+    }
+
+    /// Whether this member's key is remote, and no connected signer can sign with it in this epoch.
+    pub(crate) fn lacks_signer(&self) -> bool {
+        let Some((_, key)) = self.members.signer().filter(|(_, key)| key.is_remote()) else { return false };
+        !self.signer.as_ref().is_some_and(|signer| signer.signs_for(&key.public(), &self.members.instance()))
+    }
 }
 
 impl<S: Store> Context<S> {

@@ -3,17 +3,19 @@
 use crate::branch::Discounted;
 use crate::log_head::LogHead;
 use crate::message::Message;
+use crate::signer::SignerView;
 use crate::verify::{MessageVerifier, SharedSignatures, VerifiedMessage};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_consensus::guard::Request;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::execute::Footprint;
 use witan_ledger::{BlockCommit, Directory, Origin, Workers};
 use witan_types::{
-    Envelope, Epoch, GroupId, Height, IdentifiedTransaction, Key, NodeId, Seal, SealedHeader, TxId,
+    Envelope, Epoch, GroupId, Height, IdentifiedTransaction, Key, NodeId, Seal, SealedHeader, Signature, TxId,
 };
 
 /// A reading of the host's two clocks.
@@ -167,6 +169,10 @@ pub enum Event {
     Awaited(NodeId),
     /// A client waits for the seal of this executed block.
     SealAwaited(Height),
+    /// The remote signer's state, or `None` while it is unreachable, which it is at first.
+    Signer(Option<Arc<SignerView>>),
+    /// The signer's answers to [`Group::unsigned`](crate::Group::unsigned): a verified signature, or `None` for a refusal.
+    Signed(Vec<(Request, Option<Signature>)>),
 }
 
 /// A shard's position among the hosted shards with which it exchanges messages.

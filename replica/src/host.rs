@@ -4,6 +4,7 @@
 //! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
 //! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots, and [`inbound`] queues
 //! peers' messages for verification. Across its shards, the host serves `reads`, and schedules `rounds` and `look_ahead`.
+//! It also collects the replicas' statements for a remote signer (`signing`).
 //! The node performs the actions on sockets and RocksDB, and the simulator on its models of them.
 
 pub mod inbound;
@@ -15,6 +16,7 @@ mod rerouting;
 mod retention;
 mod rounds;
 mod scheduling;
+mod signing;
 pub mod state_sync;
 mod witnesses;
 
@@ -38,10 +40,12 @@ use look_ahead::LookAhead;
 use reads::Reads;
 use rerouting::Rerouting;
 use rounds::Rounds;
+use signing::Signing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_consensus::guard;
 use witan_ledger::reads::Cut;
 use witan_ledger::shards::ShardStage;
 use witan_ledger::{Directory, Origin};
@@ -101,6 +105,8 @@ pub enum Action<R> {
     Discard,
     /// Ends the read with this ID: see [`Host::read`].
     Read(u64, Result<Cut, NoCut>),
+    /// Sends requests of any groups to the remote signer. The ID goes to [`Host::on_signed`].
+    Sign(u64, Vec<guard::Request>),
 }
 
 /// An outstanding request.
@@ -125,6 +131,7 @@ pub struct Host<R> {
     reads: Reads,
     rounds: Rounds,
     look_ahead: LookAhead,
+    signing: Signing,
     last_id: u64,
     stretch: Stretch,
     rerouting: Rerouting,
@@ -155,6 +162,7 @@ impl<R> Host<R> {
             reads: Reads::new(last_id),
             rounds: Rounds::default(),
             look_ahead: LookAhead::default(),
+            signing: Signing::default(),
             last_id,
             stretch,
             rerouting,
@@ -175,6 +183,7 @@ impl<R> Host<R> {
         for node in self.upgraded.clone() {
             self.step(now, id, Event::PeerCollects(node));
         }
+        self.introduce_signer(now, id);
         if self.is_root_abandoned && id != GroupId::ROOT {
             self.step(now, id, Event::RootAbandoned(true));
         }
@@ -278,6 +287,7 @@ impl<R> Host<R> {
 
     /// Takes the queued actions.
     pub fn take_actions(&mut self) -> Vec<(GroupId, Action<R>)> {
+        self.ask_signer();
         std::mem::take(&mut self.actions)
     }
 

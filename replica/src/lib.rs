@@ -31,6 +31,11 @@
 //! its engine and keeps its ledger and mempool. Only a replica from [`open_member`] votes after the first epoch, because
 //! its host stores the [`LogHead`].
 //!
+//! # Remote signers
+//!
+//! A [remote](witan_types::SecretKey::remote) key leaves every statement blank. The host collects them with
+//! [`Group::unsigned`], and returns the signer's answers as [`Event::Signed`].
+//!
 //! # Host obligations
 //!
 //! - Apply the fields of [`Effects`] in declaration order, and ledger writes in sequence order.
@@ -76,6 +81,7 @@ mod relay;
 mod replica;
 mod retry;
 mod screening;
+mod signer;
 mod signing;
 mod stretch;
 mod sync;
@@ -95,6 +101,7 @@ pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
 pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
+pub use signer::SignerView;
 pub use signing::{Credentials, founding_of};
 pub use stretch::Stretch;
 pub use triage::Triaged;

@@ -7,6 +7,7 @@
 mod contact;
 mod epochs;
 mod lazy;
+mod remote;
 mod scheduling;
 mod sync;
 
@@ -59,6 +60,8 @@ pub(crate) struct Pipeline<S> {
     prefetched: Height,
     /// Whether the operator has paused voting.
     is_paused: bool,
+    /// The epoch and the executed height at the remote signer's latest refusal.
+    refused_at: Option<(Epoch, Height)>,
     /// Whether a crash-fault engine follows nobody.
     is_leaderless: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
@@ -101,6 +104,7 @@ impl<S: Store> Pipeline<S> {
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
             prefetched: 0,
             is_paused: false,
+            refused_at: None,
             is_leaderless: false,
             has_forked: false,
             confirmed_at: None,
@@ -215,6 +219,8 @@ impl<S: Store> Pipeline<S> {
         (self.cx.has_engine || is_about_to_start)
             && !self.is_paused
             && !self.is_stranded()
+            // A primary-backup shard needs every member's unsigned acknowledgement, but only one share.
+            && (!self.cannot_sign() || self.cx.members.view().is_some())
             && !self.is_suspended()
             && self.abandoned().is_none()
     }
@@ -547,10 +553,8 @@ impl<S: Store> Pipeline<S> {
             self.batches.pop_decided();
             self.batches.mark_executed(&self.cx, &block, &inlined);
             let outcome = self.execute(step, inlined);
-            match self.sign(outcome) {
-                Some(share) if Lazy::applies(&self.cx) => self.lazy.hold(&self.cx, step, share),
-                Some(share) => self.collection.send_share(&self.cx, step, block.header.proposer, share),
-                None => {}
+            if let Some(share) = self.sign(outcome) {
+                self.send_share(step, block.header.proposer, share);
             }
             self.seal_ready(step);
         }
@@ -594,12 +598,26 @@ impl<S: Store> Pipeline<S> {
         outcome
     }
 
-    /// Signs an execution result, unless this node is not a validator or screening withholds its shares.
+    /// Signs an execution result, unless this node is not a validator or screening withholds its shares. With a remote key,
+    /// the share follows later.
     fn sign(&mut self, outcome: Outcome) -> Option<SealShare> {
         let (me, key) = self.cx.members.signer().filter(|_| !self.screening.blocks_shares())?;
+        if key.is_remote() {
+            self.sealing.await_signature(outcome.height);
+            self.lazy.expect(outcome.height);
+            return None;
+        }
         let share = SealShare::sign(outcome, me, key);
         self.sealing.add_own(share.clone());
         Some(share)
+    }
+
+    fn send_share(&mut self, step: &mut Step, proposer: ValidatorIndex, share: SealShare) {
+        if Lazy::applies(&self.cx) {
+            self.lazy.hold(&self.cx, step, share);
+        } else {
+            self.collection.send_share(&self.cx, step, proposer, share);
+        }
     }
 
     /// Recreates this node's shares above the last seal from the stored execution results.

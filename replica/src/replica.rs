@@ -7,6 +7,7 @@ mod inspection;
 mod lazy;
 mod open;
 mod recovery;
+mod remote;
 mod views;
 
 pub(crate) use open::open_member_with;
@@ -31,6 +32,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Engine, EngineStatus, Outputs, Seq, Setup};
+use witan_consensus::guard::Request;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
@@ -93,7 +95,7 @@ pub struct GroupStatus {
     pub log: Option<LogId>,
     /// The latest sealed view, under primary-backup.
     pub view: Option<View>,
-    /// The highest epoch that this node runs, has signed in, or holds a certificate for. It outlives a restore.
+    /// The highest epoch that this node runs, or its signer has signed in, or holds a certificate for. It outlives a restore.
     pub highest_epoch: Epoch,
     /// The group's highest generation that this node knows of, even from a certificate alone.
     pub generation: u32,
@@ -112,6 +114,9 @@ pub struct GroupStatus {
     pub lacks_recovery: bool,
     /// The time of the first block after the root group's latest recovery, unless it is pruned.
     pub recovered_at_ms: Option<u64>,
+    /// Whether this member cannot sign, because its remote signer is unreachable, lacks its key, is in a later epoch, or
+    /// has refused a statement since the group's last block.
+    pub lacks_signer: bool,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -169,6 +174,11 @@ pub trait Group: Send + Debug {
     fn inspect(&self) -> Option<Inspection<'_>> {
         None
     }
+    /// The statements that wait for the remote signer, in the order in which it must get them. Each stays listed until its
+    /// [`Event::Signed`], or until it is no longer needed.
+    fn unsigned(&self) -> Vec<Request> {
+        Vec::new()
+    }
 }
 
 /// The state machine of one consensus group on one node. `E` runs the epochs of its kind, and the built-in engines
@@ -187,6 +197,7 @@ pub struct Replica<E: Engine, S: Store> {
     views: views::Views,
     certificates: certificates::Certificates,
     branches: branches::Branches,
+    remote: remote::Remote,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
@@ -237,6 +248,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::Workers(workers) => self.pipeline.set_workers(workers),
             Event::Awaited(node) => self.pipeline.on_awaited(step, Some(node)),
             Event::SealAwaited(height) => self.pipeline.on_seal_awaited(height),
+            Event::Signer(signer) => self.on_signer(signer),
+            Event::Signed(answers) => self.on_signed(step, answers),
             Event::Stretch(factor) => self.pipeline.set_stretch(factor),
             Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
             Event::PeerPruned(node, floor) => self.pipeline.on_peer_pruned(&node, floor),
@@ -457,6 +470,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.pipeline.on_engine_started();
         let inputs = self.apply(step, outputs);
         self.drive(step, inputs);
+        self.sign_leftovers(step);
         Ok(())
     }
 
@@ -508,7 +522,12 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             standing: self.standing(),
             log: self.log.offered_id(cx.members.instance().epoch),
             view: cx.members.view(),
-            highest_epoch: self.log.head().highest_epoch().max(cx.members.instance().epoch),
+            highest_epoch: self
+                .log
+                .head()
+                .highest_epoch()
+                .max(cx.members.instance().epoch)
+                .max(self.remote.epoch),
             generation: listed
                 .max(cx.ledger.generation())
                 .max(self.log.recovery().map_or(0, |it| it.generation)),
@@ -519,6 +538,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             has_outdated_log: pipeline.has_outdated_log(),
             lacks_recovery: self.members_left_at().is_some(),
             recovered_at_ms: self.branches.recovered_at_ms,
+            lacks_signer: pipeline.cannot_sign(),
         }
     }
 
@@ -569,5 +589,9 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn inspect(&self) -> Option<Inspection<'_>> {
         self.inspection()
+    }
+
+    fn unsigned(&self) -> Vec<Request> {
+        self.requests()
     }
 }

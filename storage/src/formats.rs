@@ -8,7 +8,12 @@ use crate::instance::format::FormatRange;
 use rocksdb::WriteBatch;
 
 /// Formats of the consensus log.
-pub(crate) const CONSENSUS: Formats = Formats { oldest: 1, steps: &[] };
+pub(crate) const CONSENSUS: Formats =
+    Formats { oldest: 1, steps: &[Step { format: UNSIGNED_LOG, passes: &[] }] };
+/// The format of a consensus log whose records may have blank signatures, because its node uses a remote signer.
+pub(crate) const UNSIGNED_LOG: u32 = 2;
+/// Formats of a signer's state.
+pub(crate) const SIGNER: Formats = Formats { oldest: 1, steps: &[] };
 /// Formats of the ledger. Formats 1 and 2 were never released.
 pub(crate) const LEDGER: Formats = Formats {
     oldest: 3,

@@ -80,7 +80,7 @@ impl Instance {
             })
         };
         let db = match open() {
-            Err(StorageError::Corrupt { .. }) if role == Role::Consensus => open_without_torn_end(dir, open)?,
+            Err(StorageError::Corrupt { .. }) if role != Role::Ledger => open_without_torn_end(dir, open)?,
             opened => opened?,
         };
         let instance = Instance {

@@ -58,6 +58,7 @@ mod pages;
 mod pending_file;
 mod restore;
 mod scratch;
+mod signer;
 pub mod snapshot_file;
 mod space;
 mod storage;
@@ -86,5 +87,6 @@ pub use options::{
 pub use pending_file::PendingFile;
 pub use restore::StagedLedger;
 pub use scratch::{ScratchFile, require_space, roomiest_folder};
+pub use signer::{SignerEntry, SignerStore};
 pub use storage::Storage;
 pub use usage::Usage;

@@ -139,6 +139,17 @@ impl ConsensusLog {
         Ok(())
     }
 
+    /// Marks the log as one whose records may have blank signatures, which older releases would send and count. Call it
+    /// before any commit.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn allow_unsigned(&self) -> Result<(), StorageError> {
+        let mut batch = WriteBatch::new();
+        self.instance.require_format(&mut batch, crate::formats::UNSIGNED_LOG)?;
+        if batch.is_empty() { Ok(()) } else { self.instance.write(batch, true) }
+    }
+
     /// All records of an epoch with their sequence numbers, ascending by one.
     ///
     /// # Errors

@@ -159,13 +159,15 @@ impl Shape {
     }
 }
 
-/// The two instances.
+/// The kinds of instance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
     /// The consensus log.
     Consensus,
     /// The ledger.
     Ledger,
+    /// A remote signer's state, which is synced and recovered like the consensus log.
+    Signer,
 }
 
 impl Role {
@@ -176,6 +178,7 @@ impl Role {
                 "stop using this disk and keep the folder for inspection; if you move it away, the \
                  validator starts without its signing records and does not vote until the next epoch"
             }
+            Role::Signer => "check the disk, and see \"If the signer's state is lost\" in docs/signer.md",
             Role::Ledger => {
                 "check the disk, then move only data/ledger away and start again: the node fetches the \
                  blocks from its peers. `witan snapshot restore` also replaces the ledger"
@@ -192,14 +195,14 @@ impl Role {
 /// a loss of power may leave its pages in any order: it recovers to a point in time, and what is above is executed again or fetched.
 pub(crate) fn database(role: Role) -> rocksdb::Options {
     let mut options = match role {
-        Role::Consensus => rocksdb::Options::default(),
+        Role::Consensus | Role::Signer => rocksdb::Options::default(),
         // A compaction would reserve space by the size of its input, even if pruning has left nothing of it.
         Role::Ledger => with_option("allow_fallocate=false"),
     };
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_wal_recovery_mode(match role {
-        Role::Consensus => DBRecoveryMode::TolerateCorruptedTailRecords,
+        Role::Consensus | Role::Signer => DBRecoveryMode::TolerateCorruptedTailRecords,
         Role::Ledger => DBRecoveryMode::PointInTime,
     });
     options.set_track_and_verify_wals_in_manifest(true);

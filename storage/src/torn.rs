@@ -27,7 +27,7 @@ pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> 
             read => read.map_err(|error| StorageError::from_io(&error, log))?,
         };
         let reason = match role {
-            Role::Consensus => match scan::end_of(&bytes) {
+            Role::Consensus | Role::Signer => match scan::end_of(&bytes) {
                 End::Complete => continue,
                 End::Torn(_) if logs.last() == Some(log) => continue,
                 End::Torn(at) | End::Damaged(at) => format!("the synced record at byte {at} is damaged"),

@@ -78,6 +78,16 @@ impl fmt::Debug for PublicKey {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Signature(pub [u8; 64]);
 
+impl Signature {
+    /// The placeholder for a signature that a remote signer has yet to make: see [`SecretKey::remote`].
+    pub const BLANK: Signature = Signature([0; 64]);
+
+    /// Whether this is [`Signature::BLANK`].
+    pub fn is_blank(&self) -> bool {
+        *self == Signature::BLANK
+    }
+}
+
 impl fmt::Debug for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "signature {}…", hex::encode(self.0.get(..4).unwrap_or_default()))
@@ -260,7 +270,13 @@ fn stand_in(key: &PublicKey, message: &[u8]) -> Signature {
 #[derive(Clone)]
 pub struct SecretKey {
     scheme: Scheme,
-    signing: ed25519_dalek::SigningKey,
+    secret: Secret,
+}
+
+#[derive(Clone)]
+enum Secret {
+    Local(ed25519_dalek::SigningKey),
+    Remote(PublicKey),
 }
 
 impl fmt::Debug for SecretKey {
@@ -274,7 +290,17 @@ impl SecretKey {
     pub fn from_seed(mut seed: [u8; 32]) -> SecretKey {
         let signing = ed25519_dalek::SigningKey::from_bytes(&seed);
         seed.zeroize();
-        SecretKey { scheme: Scheme::Ed25519, signing }
+        SecretKey { scheme: Scheme::Ed25519, secret: Secret::Local(signing) }
+    }
+
+    /// A key whose secret a remote signer holds. Every signature that it makes is [`Signature::BLANK`].
+    pub fn remote(public: PublicKey) -> SecretKey {
+        SecretKey { scheme: Scheme::Ed25519, secret: Secret::Remote(public) }
+    }
+
+    /// Whether this key came from [`SecretKey::remote`].
+    pub fn is_remote(&self) -> bool {
+        matches!(self.secret, Secret::Remote(_))
     }
 
     /// The same key, signing under another scheme: for the simulator.
@@ -284,13 +310,22 @@ impl SecretKey {
     }
 
     /// The seed, for storing the key. The caller wipes it.
+    ///
+    /// # Panics
+    /// If the key is [remote](SecretKey::remote).
     pub fn seed(&self) -> [u8; 32] {
-        self.signing.to_bytes()
+        match &self.secret {
+            Secret::Local(signing) => signing.to_bytes(),
+            Secret::Remote(public) => panic!("the seed of {public:?} is at a remote signer"),
+        }
     }
 
     /// The public key.
     pub fn public(&self) -> PublicKey {
-        PublicKey(self.signing.verifying_key().to_bytes())
+        match &self.secret {
+            Secret::Local(signing) => PublicKey(signing.verifying_key().to_bytes()),
+            Secret::Remote(public) => *public,
+        }
     }
 
     /// Signs `statement` in `domain`.
@@ -300,9 +335,10 @@ impl SecretKey {
 
     /// Signs bytes that already start with their domain.
     pub fn sign_bytes(&self, message: &[u8]) -> Signature {
-        match self.scheme {
-            Scheme::Ed25519 => Signature(self.signing.sign(message).to_bytes()),
-            Scheme::StandIn => stand_in(&self.public(), message),
+        match (&self.secret, self.scheme) {
+            (Secret::Remote(_), _) => Signature::BLANK,
+            (Secret::Local(signing), Scheme::Ed25519) => Signature(signing.sign(message).to_bytes()),
+            (Secret::Local(_), Scheme::StandIn) => stand_in(&self.public(), message),
         }
     }
 }

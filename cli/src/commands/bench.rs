@@ -201,6 +201,9 @@ pub(crate) struct Args {
     /// Keep the protocol version of genesis [default: upgrade to the newest that the validators support]
     #[arg(long)]
     no_upgrade: bool,
+    /// Give each validator a remote signer; the CPU and memory figures cover only the nodes
+    #[arg(long)]
+    signers: bool,
 }
 
 /// One or more engines of one `-e`.
@@ -452,6 +455,9 @@ async fn start(
     args: &Args,
     context: &Context,
 ) -> Result<Vec<BenchNode>, CliError> {
+    if args.signers {
+        network.move_keys_to_signers(&network.node_names()).await?;
+    }
     let names: Vec<String> = network.node_names().into_iter().take(live).collect();
     let needs_all = network.description().groups.iter().any(|group| group.engine.has_views());
     let started = if needs_all { network.node_names() } else { names.clone() };

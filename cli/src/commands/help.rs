@@ -11,7 +11,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Inspect and change a network",
         &["status", "peers", "chain", "validator", "shard", "explain", "verify"],
     ),
-    ("Run a node", &["init", "genesis", "config", "start", "doctor", "keys", "token", "db", "snapshot"]),
+    (
+        "Run a node",
+        &["init", "genesis", "config", "start", "signer", "doctor", "keys", "token", "db", "snapshot"],
+    ),
     ("Test and measure", &["testnet", "sim", "bench"]),
     ("Set up your shell", &["completions", "man"]),
 ];

@@ -15,7 +15,7 @@ use witan_node::NodeError;
 use witan_node::config::{Config, Overrides};
 use witan_node::home::Home;
 use witan_node::keys::Access;
-use witan_types::Genesis;
+use witan_types::{Genesis, Hash, PublicKey};
 
 const EXAMPLE: &str = "\
 Example:
@@ -39,6 +39,9 @@ pub(crate) struct Args {
     /// Create no validator key: the node follows the chain without voting
     #[arg(long)]
     follower: bool,
+    /// Create no validator key: a remote signer holds this public key. Needs --set signer.address=ADDRESS
+    #[arg(long, value_name = "HEX", conflicts_with = "follower")]
+    signer_key: Option<Hash>,
     /// Write a setting to config.toml, such as node.name=v0; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     settings: Vec<(String, String)>,
@@ -85,11 +88,27 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 
 fn create(home: &Home, args: &Args, genesis: Option<&Genesis>) -> Result<Vec<KeyReport>, CliError> {
     let settings = config::edited(&Config::default().render(), &args.settings)?;
+    let address = args.settings.iter().rfind(|(key, _)| key == "signer.address");
+    match (args.signer_key, address.filter(|(_, value)| value != "off")) {
+        (Some(_), None) => return Err(CliError::failed("--signer-key needs --set signer.address=ADDRESS")),
+        (None, Some(_)) if !args.follower => {
+            return Err(CliError::failed(
+                "a node with a signer has no validator key: pass the one that `witan signer init` printed as --signer-key",
+            ));
+        }
+        _ => {}
+    }
     let password = args.protection.password(genesis.is_some_and(|genesis| genesis.devnet))?;
     home.create()?;
     let node = KeyReport::make("node", &home.node_key_path(), password.as_ref())?;
-    let make = || KeyReport::make("validator", &home.validator_key_path(), password.as_ref());
-    let validator = (!args.follower).then(make).transpose()?;
+    let validator = match args.signer_key {
+        Some(key) => {
+            witan_node::signer::record_keys(home, &[PublicKey(key.0)]);
+            Some(KeyReport::remote("validator", PublicKey(key.0), home))
+        }
+        None if args.follower => None,
+        None => Some(KeyReport::make("validator", &home.validator_key_path(), password.as_ref())?),
+    };
     files::create(&home.config_path(), &settings, 0o600)?;
     let named = args.settings.iter().rfind(|(key, _)| key == "node.name").map(|(_, name)| name.clone());
     // Without a name of its own, a node gets one that no other has.
@@ -102,11 +121,13 @@ fn create(home: &Home, args: &Args, genesis: Option<&Genesis>) -> Result<Vec<Key
 }
 
 fn complete(home: &Home, args: &Args) -> Result<Vec<KeyReport>, CliError> {
-    let access = Access::of(&home.config(&Overrides::default())?);
-    let mut keys = vec![KeyReport::read("node", &home.node_key_path(), access)?];
-    if home.validator_key_path().exists() {
-        keys.push(KeyReport::read("validator", &home.validator_key_path(), access)?);
+    if args.signer_key.is_some() {
+        return Err(CliError::failed(
+            "--signer-key applies only to a new home, and this one has its identity",
+        ));
     }
+    let access = Access::of(&home.config(&Overrides::default())?);
+    let keys = KeyReport::of_home(home, access)?;
     if !args.settings.is_empty() {
         config::set(home, &args.settings)?;
     }
@@ -139,7 +160,7 @@ fn describe(report: &Report, genesis: Option<&Genesis>, is_completing: bool, out
             writeln!(text, "Then run: witan init --home {home} --chain genesis.json").ok();
         }
     }
-    if report.keys.iter().any(|key| !key.encrypted) {
+    if report.keys.iter().any(|key| !key.encrypted && !key.remote) {
         output.note("warning: the keys are stored unencrypted; use them only on a development network");
     }
     text

@@ -11,6 +11,7 @@ use witan_node::NodeError;
 use witan_node::config::Overrides;
 use witan_node::home::Home;
 use witan_node::keys::{self, Access, Password, PasswordSource};
+use witan_node::signer::{self, SignerHome};
 use witan_types::{Account, Hash, PublicKey, SecretKey};
 
 const EXAMPLE: &str = "\
@@ -72,6 +73,11 @@ pub(crate) struct Protection {
 }
 
 impl Protection {
+    /// The source of an existing key's password.
+    pub(crate) fn source(&self) -> PasswordSource {
+        PasswordSource::choose(self.password_file.as_deref())
+    }
+
     /// The password for new keys; none if they are to stand in plain, as by default on a devnet.
     ///
     /// # Errors
@@ -101,6 +107,9 @@ pub(crate) struct KeyReport {
     account: String,
     /// Whether the file needs a password.
     pub(crate) encrypted: bool,
+    /// Whether a remote signer has the secret, and the file only the public key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) remote: bool,
     /// Where it is.
     file: PathBuf,
     #[serde(skip)]
@@ -122,7 +131,11 @@ impl KeyReport {
         context.output.result(self, text);
     }
 
-    fn store(
+    /// Writes a key file.
+    ///
+    /// # Errors
+    /// If it exists or can't be written.
+    pub(crate) fn store(
         role: &str,
         path: &Path,
         secret: &SecretKey,
@@ -144,12 +157,39 @@ impl KeyReport {
         Ok(KeyReport::new(role, public, encrypted, path))
     }
 
+    /// Reads the public keys of a node's home or a signer's.
+    ///
+    /// # Errors
+    /// If a file is unusable.
+    pub(crate) fn of_home(home: &Home, access: Access) -> Result<Vec<KeyReport>, CliError> {
+        let own = match SignerHome::new(home.root()).identity_path() {
+            path if path.exists() => KeyReport::read("signer", &path, access)?,
+            _ => KeyReport::read("node", &home.node_key_path(), access)?,
+        };
+        let (mut reports, roles) = (vec![own], ["validator", "validator-next"]);
+        let paths = [home.validator_key_path(), home.next_validator_key_path()];
+        for (role, path) in roles.iter().zip(&paths).filter(|(_, path)| path.exists()) {
+            reports.push(KeyReport::read(role, path, access)?);
+        }
+        if !home.validator_key_path().exists() {
+            let keys = signer::recorded_keys(home)?.unwrap_or_default();
+            reports.extend(roles.into_iter().zip(keys).map(|(role, key)| KeyReport::remote(role, key, home)));
+        }
+        Ok(reports)
+    }
+
+    /// Describes a key that the signer of this node holds.
+    pub(crate) fn remote(role: &str, key: PublicKey, home: &Home) -> KeyReport {
+        KeyReport { remote: true, ..KeyReport::new(role, key, false, &home.signer_keys_path()) }
+    }
+
     fn new(role: &str, public: PublicKey, encrypted: bool, path: &Path) -> KeyReport {
         KeyReport {
             role: role.into(),
             public: Hash(public.0).to_string(),
             account: Account(public).to_string(),
             encrypted,
+            remote: false,
             file: path.to_owned(),
             key: public,
         }
@@ -159,7 +199,11 @@ impl KeyReport {
     pub(crate) fn table(reports: &[KeyReport]) -> Table {
         let mut table = Table::new(["KEY", "PUBLIC", "STORED", "FILE"]);
         for key in reports {
-            let stored = if key.encrypted { "encrypted" } else { "plain" };
+            let stored = match (key.remote, key.encrypted) {
+                (true, _) => "signer",
+                (_, true) => "encrypted",
+                _ => "plain",
+            };
             table.row([key.role.clone(), key.public.clone(), stored.into(), key.file.display().to_string()]);
         }
         table
@@ -188,13 +232,7 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
             // Listing keys does not require a valid configuration.
             let configured = home.config(&Overrides::default()).map(|config| Access::of(&config));
             let access = configured.or_else(|_| Access::from_environment()).map_err(NodeError::from)?;
-            let mut reports = vec![KeyReport::read("node", &home.node_key_path(), access)?];
-            if home.validator_key_path().exists() {
-                reports.push(KeyReport::read("validator", &home.validator_key_path(), access)?);
-            }
-            if home.next_validator_key_path().exists() {
-                reports.push(KeyReport::read("validator-next", &home.next_validator_key_path(), access)?);
-            }
+            let reports = KeyReport::of_home(&home, access)?;
             context.output.result(&reports, || KeyReport::table(&reports).to_string());
         }
     }

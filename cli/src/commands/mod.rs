@@ -30,6 +30,7 @@ mod remote;
 mod scenario;
 pub(crate) mod shard;
 mod signer;
+mod signer_service;
 pub(crate) mod sim;
 pub(crate) mod snapshot;
 pub(crate) mod start;
@@ -166,6 +167,7 @@ pub(crate) enum Command {
     Init(init::Args),
     /// Run a node in the foreground
     Start(start::Args),
+    Signer(signer_service::Args),
     /// Create, import and export key files, and list a node's public keys
     Keys(keys::Args),
     Token(token::Args),
@@ -214,6 +216,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Testnet(args) => block_on(testnet::run(args, context)),
         Command::Init(args) => init::run(&args, context),
         Command::Start(args) => start::run(&args, context.output),
+        Command::Signer(args) => signer_service::run(args, context),
         Command::Keys(args) => keys::run(args, context),
         Command::Token(args) => block_on(token::run(args, context)),
         Command::Genesis(args) => genesis::run(args, context),

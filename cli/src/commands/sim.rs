@@ -69,7 +69,7 @@ struct RunArgs {
         value_name = "FILE",
         conflicts_with_all = [
             "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
-            "recover", "reads", "contracts", "three_phase", "seeds", "time", "byzantine", "signatures"
+            "recover", "reads", "contracts", "three_phase", "signers", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -112,6 +112,9 @@ struct RunArgs {
     /// Commit half of the transactions in three phases, and also stall whole groups; implies --epochs and two shards
     #[arg(long)]
     three_phase: bool,
+    /// Give every node a remote signer, which twins share, and also crash the signers
+    #[arg(long)]
+    signers: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -200,6 +203,7 @@ impl RunArgs {
         let scenario = if self.reads { scenario.with_reads() } else { scenario };
         let scenario = if self.contracts { scenario.with_contracts() } else { scenario };
         let scenario = if self.three_phase { scenario.with_three_phase() } else { scenario };
+        let scenario = if self.signers { scenario.with_signers() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 

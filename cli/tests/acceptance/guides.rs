@@ -41,6 +41,7 @@ guides! {
     the_local_networks_guide_runs_as_shown: "docs/local-networks.md",
     the_recovery_guide_runs_as_shown: "docs/recovery.md",
     the_resharding_guide_runs_as_shown: "docs/resharding.md",
+    the_signer_guide_runs_as_shown: "docs/signer.md",
     the_three_phase_guide_runs_as_shown: "docs/three-phase-commit.md",
     the_troubleshooting_guide_runs_as_shown: "docs/troubleshooting.md",
     the_tutorial_runs_as_shown: "docs/tutorial.md",

@@ -63,6 +63,7 @@ mod setup;
 mod shards;
 mod shell;
 mod signals;
+mod signers;
 mod signing_records;
 mod slots;
 mod small_disks;

@@ -368,7 +368,9 @@ impl Drop for Testnet {
             }
         }
         self.network.refresh().ok();
-        let pids: Vec<u32> = self.pids().into_values().flatten().collect();
+        let signers = self.names().into_iter().filter_map(|name| self.network.signer_pid(&name));
+        let twins = self.network.description().twins.iter().filter_map(|twin| twin.pid);
+        let pids: Vec<u32> = self.pids().into_values().flatten().chain(signers).chain(twins).collect();
         for pid in &pids {
             signal(*pid, nix::sys::signal::Signal::SIGKILL);
         }

@@ -41,6 +41,12 @@ pub enum PlantedFault {
     NewestFirst,
     /// A final block is handed out again with its descendants.
     DecidedAgain,
+    /// A remote signer is asked before the statement's record is durable.
+    SignsBeforeDurable,
+    /// A statement is sent although its signature is blank.
+    SendsBlank,
+    /// A member counts its own vote although its signature is blank.
+    CountsBlank,
 }
 
 /// [`rules`], unless a fault is planted.

@@ -76,8 +76,7 @@ impl Proposal {
     }
 
     pub(super) fn signing_bytes(&self, instance: &Instance, id: BlockId) -> Vec<u8> {
-        let grounds: Hash = sha256(&[b"witan hotstuff grounds", &encode(&self.justify), &encode(&self.tc)]);
-        Kind::Proposal.signing_bytes(instance, &(self.round(), id, grounds))
+        proposal_bytes(instance, (self.round(), id), &self.justify, self.tc.as_ref())
     }
 
     fn verify(&self, verifier: &Verifier<'_>, from: ValidatorIndex) -> Result<(), Rejected> {
@@ -101,6 +100,17 @@ impl Proposal {
         self.justify.verify(verifier)?;
         self.tc.as_ref().map_or(Ok(()), |tc| tc.verify(verifier))
     }
+}
+
+/// The bytes that a leader signs for a block.
+pub(super) fn proposal_bytes(
+    instance: &Instance,
+    (round, id): (Round, BlockId),
+    justify: &QuorumCertificate,
+    tc: Option<&TimeoutCertificate>,
+) -> Vec<u8> {
+    let grounds: Hash = sha256(&[b"witan hotstuff grounds", &encode(justify), &encode(&tc)]);
+    Kind::Proposal.signing_bytes(instance, &(round, id, grounds))
 }
 
 /// A vote or an order vote, by the kind of message it stands in. Its author is the sender.

@@ -79,6 +79,7 @@
 //! | `pacemaker.rs` | round and retransmission timers |
 //! | `reputation.rs`, `slow_leaders.rs` | leader selection; shorter timeouts for slow leaders |
 //! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
+//! | `signing.rs` | statements that wait for a remote signer |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
 
@@ -89,6 +90,7 @@ pub mod message;
 mod pacemaker;
 mod reputation;
 pub mod rules;
+mod signing;
 mod slow_leaders;
 pub mod state;
 mod sync;
@@ -104,8 +106,10 @@ pub use reputation::{TRIAL_TURNS, candidates, home_of, leader_of, skipped};
 pub use state::{Record, SafetyState};
 pub use tally::ROUND_WINDOW;
 
+use crate::blanks::Blanks;
 use crate::engine::{
-    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verdict, Verified,
+    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Unsigned, Verdict,
+    Verified,
 };
 use crate::fanout::{Backoff, Fanout};
 use crate::marks::Mark;
@@ -152,6 +156,7 @@ pub struct HotStuff {
     own: VecDeque<(Seq, Message)>,
     /// Own messages of this step, whose record is written at its end.
     own_unsaved: Vec<Message>,
+    blanks: Blanks<Kind>,
     tree: Tree,
     past: Past,
     decided: Place,
@@ -239,9 +244,14 @@ impl Engine for HotStuff {
                     self.resend(To::One(member));
                 }
             }
+            Input::Signed(statement, signature) => self.on_signed(&statement, signature),
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
+    }
+
+    fn unsigned(&self) -> Vec<Unsigned> {
+        self.blanks.list()
     }
 
     fn mark(&self) -> Option<Mark> {
@@ -322,6 +332,7 @@ impl HotStuff {
             saved: None,
             next_seq: records.iter().map(|(seq, _)| seq.saturating_add(1)).max().unwrap_or(1),
             own: VecDeque::new(),
+            blanks: Blanks::default(),
             own_unsaved: Vec::new(),
             tree,
             past,
@@ -365,17 +376,14 @@ impl HotStuff {
             }
         }
         let SafetyState { last_vote, last_order_vote, last_timeout, .. } = self.state.clone();
-        let me = self.setup.me;
+        self.restore_blanks();
         self.attach();
-        if let Some(vote) = last_vote {
-            self.on_message(me, Message::Vote(vote));
-        }
-        if let Some(vote) = last_order_vote {
-            self.on_message(me, Message::OrderVote(vote));
-        }
-        if let Some(timeout) = last_timeout {
-            self.on_message(me, Message::Timeout(timeout));
-        }
+        let own = [
+            last_vote.map(Message::Vote),
+            last_order_vote.map(Message::OrderVote),
+            last_timeout.map(Message::Timeout),
+        ];
+        own.into_iter().flatten().for_each(|message| self.count_own(message));
     }
 
     /// Draws every conclusion from what the step changed, and hands out what it said.
@@ -389,6 +397,7 @@ impl HotStuff {
         self.want_payload();
         self.run_timers();
         self.save();
+        self.withhold_blanks();
         std::mem::take(&mut self.out)
     }
 
@@ -522,7 +531,8 @@ impl HotStuff {
     }
 
     /// Says what was just signed, and counts it once the state that holds it is durable.
-    fn promise(&mut self, message: Message) {
+    fn promise(&mut self, kind: Kind, message: Message) {
+        self.note_blank(kind);
         self.send_signed(&message);
         if self.rules.is_saved(&message) {
             self.unsaved = true;
@@ -554,14 +564,16 @@ impl HotStuff {
         if std::mem::take(&mut self.unsaved) {
             let seq = self.write(Record::Safety(Box::new(self.state.clone())));
             self.saved = Some(seq);
+            self.blanks.on_recorded(seq);
             self.own.extend(self.own_unsaved.drain(..).map(|message| (seq, message)));
         }
     }
 
     fn on_durable(&mut self, durable: Seq) {
         while let Some((_, message)) = self.own.pop_front_if(|(seq, _)| *seq <= durable) {
-            self.on_message(self.setup.me, message);
+            self.count_own(message);
         }
+        self.blanks.on_durable(durable);
     }
 
     /// Names a liar, once for each kind of lie.

@@ -64,6 +64,7 @@ impl HotStuff {
         self.keep(id);
         self.state.last_proposed = Some(Proposed::of(&proposal, id));
         self.unsaved = true;
+        self.note_blank(Kind::Proposal);
         self.out.send.push((To::All, Message::Proposal(proposal.clone())));
         let (from, verdict) = (self.setup.me, Some(Verdict::Valid));
         self.held.push(Held { from, id, proposal, asked: true, verdict });
@@ -162,7 +163,7 @@ impl HotStuff {
         self.state.promises = rules::after_vote(promises, round, justify);
         let vote = Vote::sign(&self.instance(), &self.setup.key, Kind::Vote, round, id);
         self.state.last_vote = Some(vote.clone());
-        self.promise(Message::Vote(vote));
+        self.promise(Kind::Vote, Message::Vote(vote));
     }
 
     /// Casts an order vote for the highest certified block, if it is not decided and its round was not given up. The
@@ -179,7 +180,7 @@ impl HotStuff {
         self.state.promises = rules::after_order_vote(promises, round);
         let vote = Vote::sign(&self.instance(), &self.setup.key, Kind::OrderVote, round, block);
         self.state.last_order_vote = Some(vote.clone());
-        self.promise(Message::OrderVote(vote));
+        self.promise(Kind::OrderVote, Message::OrderVote(vote));
     }
 
     /// Gives the current round up, if its certificates are in order. What was said before is only said again.
@@ -193,7 +194,7 @@ impl HotStuff {
         self.state.promises = rules::after_timeout(promises, round);
         let timeout = Timeout::sign(&self.instance(), &self.setup.key, round, high_qc, tc);
         self.state.last_timeout = Some(timeout.clone());
-        self.promise(Message::Timeout(timeout));
+        self.promise(Kind::Timeout, Message::Timeout(timeout));
     }
 
     pub(super) fn on_vote(&mut self, from: ValidatorIndex, vote: &Vote) {

@@ -21,11 +21,11 @@ impl WriteAheadRules for HotStuff {
         match message {
             Message::Vote(vote) => {
                 let last = state.and_then(|state| state.last_vote.as_ref());
-                at_least(last.map(|last| (last.round, last == vote)), vote.round)
+                at_least(last.map(|last| (last.round, last.block == vote.block)), vote.round)
             }
             Message::OrderVote(vote) => {
                 let last = state.and_then(|state| state.last_order_vote.as_ref());
-                at_least(last.map(|last| (last.round, last == vote)), vote.round)
+                at_least(last.map(|last| (last.round, last.block == vote.block)), vote.round)
             }
             Message::Timeout(timeout) => {
                 let last = state.and_then(|state| state.last_timeout.as_ref());

@@ -140,7 +140,7 @@ impl Engine for Paxos {
             Input::Disconnected(member) if matches!(self.role, Role::Following(Some(it)) if it == member) => {
                 self.pacemaker.on_no_leader();
             }
-            Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) => {}
+            Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) | Input::Signed(..) => {}
         }
         self.settle()
     }

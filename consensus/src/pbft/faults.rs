@@ -42,6 +42,12 @@ pub enum PlantedFault {
     DecidedAgain,
     /// A member votes for re-proposed blocks beyond its window, and truncates its report to the window's size.
     VoteBeyondWindow,
+    /// A remote signer is asked before the statement's record is durable.
+    SignsBeforeDurable,
+    /// A statement is sent although its signature is blank.
+    SendsBlank,
+    /// A member counts its own vote although its signature is blank.
+    CountsBlank,
 }
 
 /// [`rules`], unless a fault is planted.

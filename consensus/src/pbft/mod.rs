@@ -87,6 +87,7 @@
 //! | `pacemaker.rs`, `turns.rs` | leader rotation and timers; time limits on a leader's turn |
 //! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
 //! | `rivals.rs` | exposing a leader with two proposals although votes are collected |
+//! | `signing.rs` | statements that wait for a remote signer |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
 
@@ -98,6 +99,7 @@ mod pacemaker;
 pub mod reports;
 mod rivals;
 pub mod rules;
+mod signing;
 pub mod state;
 mod sync;
 mod tally;
@@ -117,8 +119,10 @@ pub use state::{Commit, Record};
 pub use tally::VIEW_WINDOW;
 pub use voting::IN_FLIGHT;
 
+use crate::blanks::Blanks;
 use crate::engine::{
-    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Verdict, Verified,
+    Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, To, Unsigned, Verdict,
+    Verified,
 };
 use crate::fanout::{Backoff, Fanout};
 use crate::fetch::Fetching;
@@ -176,6 +180,7 @@ pub struct Pbft {
     promises: Promises,
     /// Own messages, each with the record it rests on: they count once that is durable.
     own: VecDeque<(Seq, Message)>,
+    blanks: Blanks<signing::Place>,
     tree: Tree,
     fetching: Fetching,
     /// The newest decided block, with the proof.
@@ -274,9 +279,14 @@ impl Engine for Pbft {
                     self.resend(To::One(member));
                 }
             }
+            Input::Signed(statement, signature) => self.on_signed(&statement, signature),
             Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
+    }
+
+    fn unsigned(&self) -> Vec<Unsigned> {
+        self.blanks.list()
     }
 
     fn mark(&self) -> Option<Mark> {
@@ -361,6 +371,7 @@ impl Pbft {
             next_seq: records.iter().map(|(seq, _)| seq.saturating_add(1)).max().unwrap_or(1),
             promises: Promises::default(),
             own: VecDeque::new(),
+            blanks: Blanks::default(),
             decided: tree.root(),
             tree,
             fetching: Fetching::default(),
@@ -407,6 +418,7 @@ impl Pbft {
             self.promises.restore(seq, record);
         }
         self.promises.forget_up_to(self.tree.root().height);
+        self.restore_blanks();
         self.attach();
         self.start_view();
         self.restore_accepted();
@@ -414,18 +426,17 @@ impl Pbft {
         if let Some(entered) = entered {
             self.on_final(entered.given.decided);
         }
-        let me = self.setup.me;
         for slot in self.promises.slots.clone().into_values() {
             if let Some(prepare) = slot.prepare {
-                self.on_prepare(me, &prepare.given);
+                self.count_own(Message::Prepare(prepare.given));
             }
             if let Some(commit) = slot.commit {
-                self.on_commit(me, &commit.given.vote);
+                self.count_own(Message::Commit(commit.given.vote));
             }
         }
         let asked = self.promises.open_view_change().filter(|_| !self.is_report_truncated()).cloned();
         if let Some(asked) = asked {
-            self.on_view_change(me, asked);
+            self.count_own(Message::ViewChange(asked));
         }
     }
 
@@ -439,6 +450,7 @@ impl Pbft {
         self.fetch_missing();
         self.want_payload();
         self.run_timers();
+        self.withhold_blanks();
         std::mem::take(&mut self.out)
     }
 
@@ -578,6 +590,7 @@ impl Pbft {
     /// Says what was just recorded, and counts it once the record is durable.
     fn promise(&mut self, record: Record, said: Message, counted: Message) -> Seq {
         let seq = self.write(record);
+        self.note_blank(seq, &counted);
         self.own.push_back((seq, counted));
         self.send_signed(said);
         seq
@@ -602,8 +615,9 @@ impl Pbft {
 
     fn on_durable(&mut self, durable: Seq) {
         while let Some((_, message)) = self.own.pop_front_if(|(seq, _)| *seq <= durable) {
-            self.on_message(self.setup.me, message);
+            self.count_own(message);
         }
+        self.blanks.on_durable(durable);
     }
 
     /// Names a liar, once for each kind of lie.

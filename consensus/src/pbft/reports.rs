@@ -196,7 +196,7 @@ impl NewView {
         Some(new_view)
     }
 
-    fn signing_bytes(&self, instance: &Instance) -> Vec<u8> {
+    pub(super) fn signing_bytes(&self, instance: &Instance) -> Vec<u8> {
         let grounds: Hash = sha256(&[
             b"witan pbft grounds",
             &encode(&self.signatories),

@@ -140,7 +140,7 @@ impl Pbft {
     }
 
     /// The proposal in which this member said its prepare, if it was one.
-    fn proposal(&self, prepare: &Vote, was_proposed: bool) -> Option<PrePrepare> {
+    pub(super) fn proposal(&self, prepare: &Vote, was_proposed: bool) -> Option<PrePrepare> {
         let block = &self.tree.get(prepare.block.id)?.block;
         let is_own = was_proposed && self.leader(prepare.block.height) == self.setup.me;
         is_own.then(|| PrePrepare { block: Arc::clone(block), prepare: prepare.clone() })

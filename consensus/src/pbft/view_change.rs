@@ -133,7 +133,9 @@ impl Pbft {
         let given = Box::new(new_view);
         let seq = self.write(Record::NewView(given.clone()));
         if is_own {
-            self.out.send.push((crate::engine::To::All, Message::NewView((*given).clone())));
+            let made = Message::NewView((*given).clone());
+            self.note_blank(seq, &made);
+            self.out.send.push((crate::engine::To::All, made));
         }
         self.promises.new_view = Some(Recorded { seq, given });
         let view = self.promises.view;

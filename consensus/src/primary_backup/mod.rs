@@ -147,7 +147,11 @@ impl Engine for PrimaryBackup {
             Input::Ahead(_) => self.ping(),
             Input::Disconnected(member) => self.detector.on_disconnected(member),
             Input::View(view) if view.number > self.view.number => self.enter(view),
-            Input::Timeout(_) | Input::View(_) | Input::Leaving | Input::Collectors(_) => {}
+            Input::Timeout(_)
+            | Input::View(_)
+            | Input::Leaving
+            | Input::Collectors(_)
+            | Input::Signed(..) => {}
         }
         self.settle()
     }

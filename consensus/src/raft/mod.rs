@@ -217,7 +217,7 @@ impl Engine for Raft {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.look_for_leader(member),
             Input::Leaving => self.hand_over(),
-            Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) => {}
+            Input::Disconnected(_) | Input::View(_) | Input::Collectors(_) | Input::Signed(..) => {}
         }
         self.settle()
     }

@@ -187,6 +187,7 @@ impl<E: Engine> Engine for Polled<E> {
             Input::Leaving => Input::Leaving,
             Input::Disconnected(member) => Input::Disconnected(member),
             Input::Collectors(members) => Input::Collectors(members),
+            Input::Signed(statement, signature) => Input::Signed(statement, signature),
             Input::View(view) => {
                 self.polls.borrow_mut().on_view(&view);
                 Input::View(view)

@@ -314,6 +314,41 @@ impl Setting for HostPort {
     }
 }
 
+/// The address of a remote signer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SignerAddress {
+    /// The path of a Unix socket.
+    Socket(PathBuf),
+    /// The signer's ID, host and port, for mutual TLS.
+    Tls(PeerAddress),
+}
+
+impl Setting for SignerAddress {
+    fn read(value: &toml::Value) -> Result<SignerAddress, String> {
+        let expected = "a socket's path with a slash, such as \"/run/witan-signer/signer.sock\", or \"0x<signer id>@192.0.2.1:27900\"";
+        let text = text_of(value, expected)?;
+        // A host without an ID must not pass for a relative path.
+        match text.contains('/') && !text.contains(':') {
+            true => Ok(SignerAddress::Socket(text.into())),
+            false => text.parse().map(SignerAddress::Tls).map_err(|_| expected.into()),
+        }
+    }
+
+    fn show(&self) -> String {
+        quoted(self)
+    }
+}
+
+impl fmt::Display for SignerAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SignerAddress::Socket(path) => path.display().fmt(f),
+            SignerAddress::Tls(address) => address.fmt(f),
+        }
+    }
+}
+
 /// The shards that a node follows in addition to those in which it is a validator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Follow {

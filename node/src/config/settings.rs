@@ -1,7 +1,8 @@
 //! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
 use super::setting::{
-    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode,
+    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, SignerAddress, Switch,
+    SyncMode,
 };
 use ipnet::IpNet;
 use std::net::SocketAddr;
@@ -240,5 +241,10 @@ settings! {
         endpoint: Optional<HttpUrl> = Optional(None);
         /// Traces one in this many transactions. Nodes with the same value choose the same ones.
         sample_one_in: u32 = 100;
+    }
+    /// A remote signer, which holds the validator key in place of this node.
+    signer: Signer {
+        /// The path of its Unix socket, relative to the home; "0x<signer id>@host:port" for TLS; or "off".
+        address: Optional<SignerAddress> = Optional(None);
     }
 }

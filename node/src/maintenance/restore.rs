@@ -275,7 +275,7 @@ fn mark_missing_shards(home: &Home, directory: &Directory, held: &[SnapshotGroup
     let is_marked = |group| marker::has_signed(home.root(), group, LOG_EPOCH);
     // A validator that was merely down keeps its vote in a shard that is new to it.
     let has_log = is_marked(GroupId::ROOT)? && home.data_path().join("consensus").exists();
-    if has_log || !home.validator_key_path().exists() {
+    if has_log || !home.has_validator_key() {
         return Ok(());
     }
     for shard in directory.shards().filter(|shard| held.iter().all(|it| it.group != *shard)) {

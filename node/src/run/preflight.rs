@@ -124,6 +124,17 @@ impl DryRun<'_> {
 
     fn keys(&mut self, password: &PasswordSource) -> Option<PublicKeys> {
         let node = self.key(&self.home.node_key_path(), password);
+        if self.config.signer.address.0.is_some() {
+            self.require(Topic::KeyFiles, identity::require_no_secret(self.home, self.config));
+            let known = self.require(Topic::KeyFiles, crate::signer::known_keys::read(self.home))?;
+            if known.is_none() {
+                self.warn(
+                    Topic::Other,
+                    "the signer's key was not checked: the node learns it at its first start",
+                );
+            }
+            return Some(PublicKeys { node: NodeId(Hash(node?.0)), validator: known? });
+        }
         let paths = [self.home.validator_key_path(), self.home.next_validator_key_path()];
         let present = paths.iter().filter(|path| path.try_exists().unwrap_or(true));
         let validator: Vec<_> = present.map(|path| self.key(path, password)).collect();

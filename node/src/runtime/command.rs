@@ -11,9 +11,9 @@ use witan_ledger::reads::Cut;
 use witan_p2p::{LinkRoom, ResponseToken};
 use witan_replica::event::LowSpace;
 use witan_replica::host::{NoCut, Subject};
-use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
+use witan_replica::{Event, SignerView, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
-use witan_types::{GroupId, NodeId, TxId};
+use witan_types::{GroupId, NodeId, Signature, TxId};
 
 /// An input to the event loop.
 #[derive(Debug)]
@@ -58,6 +58,10 @@ pub(crate) enum Command {
     Open(GroupId, Box<OpenGroup>),
     /// The disks that are nearly full have changed.
     LowSpace(LowSpace),
+    /// The remote signer's state, or `None` when its connection has ended.
+    Signer(Option<SignerView>),
+    /// The signer's verified answers to the requests with this ID.
+    Signed(u64, Vec<Option<Signature>>),
     /// The disk failed.
     DiskFailed(StorageError),
     /// Starts a graceful shutdown. Every group is notified first, and its final messages are still sent.

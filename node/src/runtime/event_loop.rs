@@ -21,8 +21,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use witan_consensus::engine::Tick;
+use witan_consensus::guard;
 use witan_ledger::Workers;
 use witan_ledger::reads::Cut;
 use witan_p2p::{Misbehaviour, ResponseToken};
@@ -84,6 +85,8 @@ pub(crate) struct EventLoop {
     /// Absent in tests of the loop alone.
     signatures: Option<SharedSignatures>,
     workers: Option<Arc<dyn Workers>>,
+    /// The requests in flight to the remote signer, if there is one.
+    to_sign: Option<watch::Sender<(u64, Vec<guard::Request>)>>,
 }
 
 impl EventLoop {
@@ -118,6 +121,7 @@ impl EventLoop {
             readers: BTreeMap::new(),
             signatures: None,
             workers: None,
+            to_sign: None,
         }
     }
 
@@ -139,6 +143,13 @@ impl EventLoop {
 
     pub(crate) fn hashing_on(self, workers: Option<Arc<dyn Workers>>) -> EventLoop {
         EventLoop { workers, ..self }
+    }
+
+    pub(crate) fn signing_through(
+        self,
+        to_sign: Option<watch::Sender<(u64, Vec<guard::Request>)>>,
+    ) -> EventLoop {
+        EventLoop { to_sign, ..self }
     }
 
     pub(crate) fn observed_by(self, observer: Option<BlockObserver>) -> EventLoop {
@@ -358,13 +369,7 @@ impl EventLoop {
                 answer.send(host.is_pending(&id)).ok();
             }
             Command::Read(subject, answer) => drop(self.readers.insert(host.read(now, subject), answer)),
-            Command::Durable(Durable { records, batches }) => {
-                records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
-                for (group, number) in batches {
-                    self.observer.iter().for_each(|observer| observer.on_batches_durable(group, number));
-                    self.step(group, Event::BatchesDurable(number));
-                }
-            }
+            Command::Durable(durable) => self.on_durable(durable),
             Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
             Command::LowSpace(space) => {
                 host.step_all(now, || Event::LowSpace(space.clone()));
@@ -374,6 +379,8 @@ impl EventLoop {
                 self.shared.backlog().on_transactions(Instant::now(), waited);
                 host.on_cpu_pressure(now.tick, waited);
             }
+            Command::Signer(view) => host.on_signer(now, view),
+            Command::Signed(id, answers) => host.on_signed(now, id, answers),
             Command::Written(group, seq) => host.step(now, group, Event::Written(seq)),
             Command::LedgerDurable(writes) => {
                 writes.into_iter().for_each(|(group, seq)| self.step(group, Event::LedgerDurable(seq)));
@@ -381,6 +388,14 @@ impl EventLoop {
         }
         self.perform_actions();
         ControlFlow::Continue(())
+    }
+
+    fn on_durable(&mut self, Durable { records, batches }: Durable) {
+        records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
+        for (group, number) in batches {
+            self.observer.iter().for_each(|observer| observer.on_batches_durable(group, number));
+            self.step(group, Event::BatchesDurable(number));
+        }
     }
 
     fn admit(&mut self, group: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
@@ -474,6 +489,7 @@ impl EventLoop {
                 ),
                 // The client may have disconnected.
                 Action::Read(id, cut) => drop(self.readers.remove(&id).map(|answer| answer.send(cut))),
+                Action::Sign(id, requests) => drop(self.to_sign.as_ref().map(|it| it.send((id, requests)))),
                 Action::Unsupported(protocol) => self.unsupported = Some(protocol),
             }
         }

@@ -5,6 +5,7 @@
 use crate::chaos::injector::Script;
 use crate::health::backlog::Backlog;
 use crate::health::progress::Progress;
+use crate::health::signer::SignerWatch;
 use crate::health::traces::Tracer;
 use crate::os::clock::Clock;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -44,6 +45,8 @@ pub(crate) struct Shared {
     pub(crate) script: Arc<Script>,
     /// Absent if tracing is off.
     pub(crate) tracer: Option<Tracer>,
+    /// Absent with a local key.
+    pub(crate) signer: Option<Arc<SignerWatch>>,
     backlog: Mutex<Backlog>,
     started: Instant,
     beat_ms: AtomicU64,
@@ -88,6 +91,7 @@ impl Shared {
             clock: Clock::default(),
             script: Arc::default(),
             tracer: None,
+            signer: None,
             backlog: Mutex::default(),
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),

@@ -11,7 +11,8 @@ use crate::signing::Credentials;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_consensus::engine::{
-    Draft, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Turn, Verified,
+    Draft, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Turn, Unsigned,
+    Verified,
 };
 use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::marks::Mark;
@@ -157,6 +158,7 @@ impl<E: Engine> Engine for Slow<E> {
             Input::Disconnected(member) => Some(Input::Disconnected(member)),
             Input::View(view) => Some(Input::View(view)),
             Input::Collectors(collectors) => Some(Input::Collectors(collectors)),
+            Input::Signed(statement, signature) => Some(Input::Signed(statement, signature)),
         };
         let outputs = input.map(|input| self.engine.step(now, input)).unwrap_or_default();
         self.wrap(outputs)
@@ -164,6 +166,10 @@ impl<E: Engine> Engine for Slow<E> {
 
     fn mark(&self) -> Option<Mark> {
         self.engine.mark()
+    }
+
+    fn unsigned(&self) -> Vec<Unsigned> {
+        self.engine.unsigned()
     }
 
     fn status(&self) -> EngineStatus {

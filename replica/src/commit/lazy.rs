@@ -27,6 +27,8 @@ const WAIT: Duration = Duration::from_millis(100);
 pub(crate) struct Lazy {
     /// The shares that are signed but not sent, by ascending height.
     held: Vec<SealShare>,
+    /// The highest block whose share has gone to a remote signer.
+    expected: Height,
     /// Shares up to this height do not wait.
     wanted: Height,
     /// The members that wait for commits, each until this time.
@@ -46,8 +48,9 @@ impl Lazy {
         !members.is_bft() && is_small && members.instance().group != GroupId::ROOT
     }
 
+    /// Whether a share waits, or will once it is signed.
     pub(crate) fn has_shares(&self) -> bool {
-        !self.held.is_empty()
+        !self.held.is_empty() || self.expected > self.wanted
     }
 
     /// Takes this member's share of the block that it has just executed.
@@ -65,6 +68,11 @@ impl Lazy {
         if is_awaited || self.held.len() >= MAX_HELD {
             self.want(height);
         }
+    }
+
+    /// Notes that a block's share is at a remote signer, so that a pause before its return covers it too.
+    pub(crate) fn expect(&mut self, height: Height) {
+        self.expected = self.expected.max(height);
     }
 
     /// Notes that a client or another member waits for the seal of a block.
@@ -97,7 +105,7 @@ impl Lazy {
     }
 
     pub(crate) fn want_all(&mut self) {
-        self.want(self.held.last().map_or(0, |share| share.outcome.height));
+        self.want(self.held.last().map_or(0, |share| share.outcome.height).max(self.expected));
     }
 
     /// Whether a member's commit notice must leave in this step. Members need it to sign their own shares.

@@ -28,6 +28,8 @@ const SHARE_WINDOW: u64 = 2 * MAX_UNSEALED;
 pub(crate) struct Sealing {
     shares: BTreeMap<Height, BTreeMap<ValidatorIndex, SealShare>>,
     own: BTreeMap<Height, SealShare>,
+    /// The heights whose share waits for the remote signer.
+    unsigned: BTreeSet<Height>,
     /// Peers' seals that arrived before their block was executed, or before an earlier seal.
     received: BTreeMap<Height, Seal>,
     /// The local execution results above the last seal.
@@ -80,6 +82,21 @@ impl Sealing {
             self.own.insert(share.outcome.height, share.clone());
             self.shares.entry(share.outcome.height).or_default().insert(share.validator, share);
         }
+    }
+
+    pub(crate) fn await_signature(&mut self, height: Height) {
+        self.unsigned.extend((height > self.sealed && !self.own.contains_key(&height)).then_some(height));
+    }
+
+    /// The results up to `highest` that wait for the remote signer, lowest first.
+    pub(crate) fn unsigned(&self, highest: Height) -> impl Iterator<Item = &Outcome> {
+        self.unsigned.range(..=highest).filter_map(|height| Some(&self.executed.get(height)?.1))
+    }
+
+    /// Ends the wait for a result's signature, and returns the block's proposer if it was awaited.
+    pub(crate) fn take_unsigned(&mut self, outcome: &Outcome) -> Option<ValidatorIndex> {
+        let (header, _) = self.executed.get(&outcome.height).filter(|(_, ours)| ours == outcome)?;
+        self.unsigned.remove(&outcome.height).then_some(header.proposer)
     }
 
     /// Adds a verified share, unless it is too far ahead, already sealed, or the validator's second at that
@@ -233,6 +250,7 @@ impl Sealing {
         let above = height.saturating_add(1);
         self.shares = self.shares.split_off(&above);
         self.own = self.own.split_off(&above);
+        self.unsigned = self.unsigned.split_off(&above);
         self.received = self.received.split_off(&above);
         self.executed = self.executed.split_off(&above);
     }

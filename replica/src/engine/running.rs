@@ -9,14 +9,15 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{
-    Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Suspicion, Tick, Turn, Verdict,
-    Verified,
+    Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Suspicion, Tick, Turn, Unsigned,
+    Verdict, Verified,
 };
 use witan_consensus::marks::Mark;
 use witan_consensus::statement::Settled;
 use witan_consensus::with_engine;
 use witan_types::{
-    Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, SignerSet, ValidatorIndex, View, Wire,
+    Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, Signature, SignerSet, ValidatorIndex,
+    View, Wire,
 };
 
 /// An [`Input`] of any engine.
@@ -34,6 +35,7 @@ pub(crate) enum EngineInput {
     Disconnected(ValidatorIndex),
     View(View),
     Collectors(SignerSet),
+    Signed(Unsigned, Option<Signature>),
 }
 
 /// The [`Outputs`] of any engine, except its messages, which wait for their records.
@@ -66,6 +68,7 @@ pub(crate) trait AnyEngine: Send + Debug {
     fn pending_changed(&mut self, pending: bool) -> bool;
     fn collectors_changed(&mut self, collectors: SignerSet) -> bool;
     fn settled(&self) -> Settled;
+    fn unsigned(&self) -> Vec<Unsigned>;
 }
 
 /// The inputs for starting an engine.
@@ -194,6 +197,7 @@ impl<E: Engine> Adapter<E> {
             EngineInput::Disconnected(member) => Input::Disconnected(member),
             EngineInput::View(view) => Input::View(view),
             EngineInput::Collectors(collectors) => Input::Collectors(collectors),
+            EngineInput::Signed(statement, signature) => Input::Signed(statement, signature),
         })
     }
 
@@ -268,5 +272,9 @@ impl<E: Engine + Send> AnyEngine for Adapter<E> {
 
     fn settled(&self) -> Settled {
         self.driver.engine().settled()
+    }
+
+    fn unsigned(&self) -> Vec<Unsigned> {
+        self.driver.engine().unsigned()
     }
 }

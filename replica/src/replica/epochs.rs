@@ -16,8 +16,7 @@ use witan_ledger::configuration::Terms;
 use witan_ledger::{Directory, Store};
 use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::{
-    Account, Action, Change, ChangeKind, Epoch, GroupId, Height, IdentifiedTransaction, NEWEST_PROTOCOL, Op,
-    SecretKey, Transaction,
+    Account, Action, Change, ChangeKind, Epoch, GroupId, Height, NEWEST_PROTOCOL, Op, SecretKey, Transaction,
 };
 
 /// The delay before an enrolment that has not taken effect is signed anew.
@@ -205,22 +204,23 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let Some(key) = key.filter(|key| record.may_rejoin_at_ms(&key.public()) <= now_ms) else { return };
         let Some(log) = self.log.offered_id(epoch) else { return };
         let action = Action::Enrol { group, epoch, log };
-        step.effects.enrolment = Some(root_transaction(cx, step.now, &key, action, ENROLMENT_LIFETIME_MS));
+        let transaction = root_transaction(cx, step.now, &key, action, ENROLMENT_LIFETIME_MS);
+        self.remote.submit(step, &key, transaction, None);
         self.boundary.enrolled = Some((epoch, step.now.tick));
     }
 }
 
-/// Signs a validator's own request to the root group.
+/// Builds a validator's own request to the root group.
 pub(super) fn root_transaction<S: Store>(
     cx: &Context<S>,
     now: Now,
     key: &SecretKey,
     action: Action,
     lifetime_ms: u64,
-) -> Box<IdentifiedTransaction> {
+) -> Transaction {
     // The median of a pair's clocks is the slower one, which may be that of the failed member.
     let own_ms = cx.members.view().map_or(0, |_| now.wall_ms);
-    let transaction = Transaction {
+    Transaction {
         chain: cx.members.instance().chain,
         signer: Account(key.public()),
         // A failure report from before a recovery of the root group must not count after it.
@@ -231,6 +231,5 @@ pub(super) fn root_transaction<S: Store>(
             .saturating_add(lifetime_ms.min(cx.ledger.parameters().max_tx_lifetime_ms / 2)),
         checks: Vec::new(),
         ops: vec![Op::Approve { change: Change { version: 0, kind: ChangeKind::Action(action) } }],
-    };
-    Box::new(transaction.sign(key).into())
+    }
 }

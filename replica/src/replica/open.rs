@@ -206,19 +206,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let verifier =
             MessageVerifier::of(&members, &directory, verify_function::<E>(members.entry().engine));
         let screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
-        let (ledger, peers) = (ledger.under(scheme), Default::default());
-        let (round, signatures) = Default::default();
-        let cx = Context {
-            members,
-            directory,
-            ledger,
-            peers,
-            has_engine: false,
-            stretch: 1,
-            round,
-            signatures,
-            mutant,
-        };
+        let cx = Context::new(members, directory, ledger.under(scheme), mutant);
         let mut pipeline = Pipeline::new(cx, now, screening, (open.mempool, open.min_batch_bytes));
         pipeline.restore_logged(&startup.records);
         let mut replica = Replica {
@@ -231,6 +219,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             views: Default::default(),
             certificates: Default::default(),
             branches: Default::default(),
+            remote: Default::default(),
             boundary: Boundary {
                 stable: sealed,
                 seed,

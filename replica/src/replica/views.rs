@@ -116,7 +116,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             return;
         }
         let transaction = root_transaction(cx, step.now, key, action, REPORT_LIFETIME_MS);
-        step.effects.report = Some((FailureReport { epoch, view, suspects: nodes }, transaction));
+        self.remote.submit(step, key, transaction, Some(FailureReport { epoch, view, suspects: nodes }));
         self.views.reported = Some((epoch, view, now));
     }
 }

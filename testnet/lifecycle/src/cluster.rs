@@ -1,4 +1,5 @@
-//! The network under test: five validators in different shards, and a follower. All prune and serve TLS.
+//! The network under test: five validators in different shards, and a follower. All prune and serve TLS, and two have
+//! remote signers.
 
 use crate::{Fallible, certificates};
 use futures::future::join_all;
@@ -22,6 +23,8 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(180);
 pub(crate) const POLL: Duration = Duration::from_millis(500);
 /// A validator and the follower. They host every shard, as a subscription needs, and are never replaced.
 pub(crate) const FULL_NODES: [&str; 2] = ["n0", "n5"];
+/// The validators with a remote signer. The first is never replaced, and the second also rotates keys and loses disks.
+pub(crate) const SIGNED_NODES: [&str; 2] = ["n0", "n1"];
 /// The development account that has a quota, so that some submissions are rejected.
 pub(crate) const THROTTLED_ACCOUNT: usize = 4;
 /// The development account that deploys the tokens.
@@ -102,6 +105,7 @@ impl Cluster {
 
     pub(crate) async fn launch(&self) -> Fallible {
         certificates::install(self).await?;
+        self.network()?.move_keys_to_signers(&SIGNED_NODES.map(String::from)).await?;
         for name in self.network()?.node_names() {
             self.commission(&name).await?;
             self.publish(&name)?;
@@ -162,6 +166,7 @@ impl Cluster {
 
     pub(crate) async fn decommission(&self, name: &str) -> Fallible {
         self.nodes.borrow_mut().retain(|node| node.name != name);
+        self.network()?.stop_signer(name).await?;
         self.wipe(name).await
     }
 

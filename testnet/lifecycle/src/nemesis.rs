@@ -1,6 +1,7 @@
 //! Faults of nodes and applications. Each heals after a few seconds.
 
 use crate::Fallible;
+use crate::cluster::SIGNED_NODES;
 use crate::run::{Deck, Run, pick};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -19,10 +20,18 @@ pub(crate) enum Kind {
     Partition,
     SlowClock,
     PauseApplication,
+    KillSigner,
 }
 
-pub(crate) const KINDS: [Kind; 6] =
-    [Kind::Kill, Kind::Pause, Kind::Isolate, Kind::Partition, Kind::SlowClock, Kind::PauseApplication];
+pub(crate) const KINDS: [Kind; 7] = [
+    Kind::Kill,
+    Kind::Pause,
+    Kind::Isolate,
+    Kind::Partition,
+    Kind::SlowClock,
+    Kind::PauseApplication,
+    Kind::KillSigner,
+];
 
 pub(crate) struct Nemesis<'a> {
     run: &'a Run<'a>,
@@ -55,6 +64,14 @@ impl<'a> Nemesis<'a> {
                 Fault::Partition { sides: vec![targets.split_off(2), targets], one_way: false }
             }
             Kind::SlowClock => Fault::Clock { nodes, offset_ms: -4000 },
+            Kind::KillSigner => {
+                let [name, _] = SIGNED_NODES;
+                cluster.require_running()?;
+                network.kill_signer(name).await?;
+                sleep(lasts).await;
+                cluster.network()?.start_signer(name)?;
+                return history.step(format!("{kind:?}"), format!("of {name} for {lasts:.1?}"), began_us);
+            }
             Kind::PauseApplication => {
                 let application = pick(applications.iter(), &mut self.rng)?;
                 application.pause(lasts).await?;

@@ -209,17 +209,19 @@ impl<'a> Operator<'a> {
     }
 
     async fn rotate_validator_key(&mut self, name: &str) -> Fallible<String> {
-        let (cluster, next) = (self.cluster, format!("{name}/keys/validator-next.key"));
+        let (cluster, home) = (self.cluster, self.cluster.network()?.node(name)?.key_home());
+        let next = format!("{}/keys/validator-next.key", home.file_name().unwrap_or_default().display());
         cluster.witan(&format!("keys new --plain --out {next}")).await?;
         let file: serde_json::Value = serde_json::from_slice(&std::fs::read(cluster.path(&next))?)?;
         let key: Hash = file.get("public").and_then(|it| it.as_str()).ok_or("no public key")?.parse()?;
         cluster.network()?.mark_newcomer(name)?;
         cluster.stop(name).await?;
+        cluster.network()?.stop_signer(name).await?;
         cluster.start(name).await?;
         cluster.settle().await?;
         let is_done = |now: &Layout| now.members.validators.iter().any(|it| it.validator.key.0 == key.0);
         self.govern(format!("validator rotate-key {name} --key {key}"), EPOCH_CHANGE, is_done).await?;
-        std::fs::rename(cluster.path(&next), cluster.path(name).join("keys/validator.key"))?;
+        std::fs::rename(cluster.path(&next), home.join("keys/validator.key"))?;
         self.lost_disks.remove(name);
         Ok(name.into())
     }

@@ -69,7 +69,7 @@ pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
 pub use report::{
     Across, Beside, ContractCounts, EpochCounts, LockTimes, MoveCounts, ReadCounts, RecoveryCounts, Report,
-    ThreePhaseCounts, Violation,
+    SignerCounts, ThreePhaseCounts, Violation,
 };
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;

@@ -26,7 +26,11 @@ pub(crate) fn hold_every_promise(scenarios: Vec<Scenario>) -> Vec<Report> {
 }
 
 /// Runs the seeds `FIRST..LAST` of an environment variable, or the default ones, and prints each failure as it occurs.
-pub(crate) fn campaign(variable: &str, default: &str, scenario: fn(u64) -> Scenario) -> Vec<Report> {
+pub(crate) fn campaign(
+    variable: &str,
+    default: &str,
+    scenario: impl Fn(u64) -> Scenario + Send,
+) -> Vec<Report> {
     let seeds = std::env::var(variable).unwrap_or_else(|_| default.into());
     let (first, last) = seeds.split_once("..").unwrap_or_else(|| panic!("{variable} must be FIRST..LAST"));
     let seeds = first.parse().unwrap()..=last.parse().unwrap();

@@ -77,8 +77,7 @@ pub(super) fn p2p_exposure(config: &Config, genesis: Option<&Genesis>) -> Findin
 pub(super) async fn peers(home: &Home, config: &Config, genesis: Option<&Genesis>) -> Finding {
     let peers = &config.p2p.peers;
     if peers.is_empty() {
-        let needs_none =
-            genesis.is_some_and(|it| it.validators.len() == 1) && home.validator_key_path().exists();
+        let needs_none = genesis.is_some_and(|it| it.validators.len() == 1) && home.has_validator_key();
         let verdict = if needs_none { Verdict::Ok } else { Verdict::Warning };
         return (verdict, "p2p.peers is empty, so this node depends on others to contact it".into());
     }

@@ -14,6 +14,8 @@ const MAX_TOLD: usize = 5;
 const OF_OTHERS: [&str; 4] = ["NO_QUORUM", "GROUP_WITHOUT_QUORUM", "DEAD_LEADER", "VALIDATOR_DOWN"];
 /// Those that say no more than that a member is missing.
 const MISSING: [&str; 2] = ["DEAD_LEADER", "VALIDATOR_DOWN"];
+/// The findings of a validator that runs but does not vote.
+const NOT_VOTING: [&str; 2] = ["NOT_VOTING", "SIGNER_UNAVAILABLE"];
 
 /// What a node said.
 #[derive(Clone, Debug, Serialize)]
@@ -124,7 +126,9 @@ fn nobody(network: &Path, all: &[&str], silent: &[&Answer]) -> String {
 fn is_mute(answers: &[Answer], group: GroupId, name: &str) -> bool {
     let said = || answers.iter().filter_map(|answer| answer.explanation.as_ref());
     let names = |names: &[String]| names.iter().any(|it| it == name);
-    (said().flat_map(|it| &it.findings).any(|it| it.reason == "NOT_VOTING" && names(&it.nodes))
+    (said()
+        .flat_map(|it| &it.findings)
+        .any(|it| NOT_VOTING.contains(&it.reason.as_str()) && names(&it.nodes))
         || answers.iter().any(|it| it.name == name && is_isolated(it)))
         && said().flat_map(|it| &it.groups).any(|it| it.group == group && names(&it.missing))
 }
@@ -224,7 +228,7 @@ fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
         .filter_map(|answer| answer.explanation.as_ref())
         .flat_map(|said| &said.findings)
         .filter(|finding| {
-            ["WRONG_GENESIS", "NOT_VOTING", "ABANDONED_CHAIN"].contains(&finding.reason.as_str())
+            ["WRONG_GENESIS", "ABANDONED_CHAIN"].iter().chain(&NOT_VOTING).any(|it| *it == finding.reason)
         })
         .flat_map(|finding| finding.nodes.iter().map(String::as_str))
         .chain(answers.iter().filter(|answer| is_isolated(answer)).map(|answer| answer.name.as_str()))
@@ -275,7 +279,7 @@ fn is_stray(answer: &Answer) -> bool {
 /// A node's own report that it does not vote.
 fn own_report<'a>(name: &str, answers: &'a [Answer]) -> Option<&'a Finding> {
     let said = answers.iter().find(|answer| answer.name == name)?.explanation.as_ref()?;
-    said.findings.iter().find(|own| own.reason == "NOT_VOTING" && own.nodes == [name])
+    said.findings.iter().find(|own| NOT_VOTING.contains(&own.reason.as_str()) && own.nodes == [name])
 }
 
 /// Whether others report validators that do not vote, each of which also reports so itself, with the cause.
@@ -324,6 +328,8 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
                 .all(|name| known(name) || is_shut_out(name) || own_report(name, answers).is_some());
         !is_consequence || stopped.insert(finding.group)
     });
+    // A missing signer is the cause of what the other nodes find.
+    fresh.sort_by_key(|finding| !is(finding, "SIGNER_UNAVAILABLE"));
     let more = fresh.len().saturating_sub(MAX_TOLD);
     fresh.truncate(MAX_TOLD);
     let mut sentences: Vec<String> = Vec::new();

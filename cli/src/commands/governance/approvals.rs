@@ -65,7 +65,7 @@ pub(in crate::commands) fn signers(
 fn local_keys(network: &Network) -> impl Iterator<Item = SecretKey> {
     let description = network.description();
     let accounts = description.accounts.iter().filter_map(|account| account.secret.parse::<Hash>().ok());
-    let homes = description.nodes.iter().map(|node| Home::new(&node.home));
+    let homes = description.nodes.iter().map(|node| Home::new(node.key_home()));
     let paths = homes.flat_map(|home| [home.validator_key_path(), home.next_validator_key_path()]);
     let load = |path: std::path::PathBuf| {
         let access = Access::from_environment().ok()?;

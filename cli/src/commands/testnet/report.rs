@@ -35,6 +35,15 @@ pub(super) fn banner(network: &Network, protocol: Option<u32>, output: Output) -
     let heading = |text: String| output.shade(Shade::Bold, text);
     let mut text = format!("{}\n\n", heading(format!("Network {} is up.", description.name)));
     write!(text, "{}\n{}\n", heading("Nodes".into()), nodes(&description.nodes)).ok();
+    let mut signers = Table::new(["NODE", "HOME", "PID"]);
+    let signed = || description.nodes.iter().filter(|node| node.key_home() != node.home);
+    for node in signed() {
+        let pid = network.signer_pid(&node.name).map_or_else(|| "-".into(), |pid| pid.to_string());
+        signers.row([node.name.clone(), node.key_home().display().to_string(), pid]);
+    }
+    if signed().next().is_some() {
+        write!(text, "{}\n{signers}\n", heading("Signers".into())).ok();
+    }
     let funded = format!("Development accounts, each with a balance of {BALANCE} at genesis");
     write!(text, "{}\n{}\n", heading(funded), accounts(&description.accounts)).ok();
     let mut groups = Table::new(["GROUP", "ENGINE", "VALIDATORS"]);

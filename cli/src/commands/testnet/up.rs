@@ -165,7 +165,11 @@ pub(crate) async fn with_bad_lines(network: Network, line: Line) -> Result<(), C
 /// The network's files: new ones, or those of an existing network.
 async fn prepare(args: &Args, source: Option<&Source>, context: &Context) -> Result<Network, CliError> {
     let token = context.rpc_token()?;
-    Ok(create_or_open(args, source, context).await?.with_token(token.as_deref()))
+    let mut network = create_or_open(args, source, context).await?.with_token(token.as_deref());
+    if args.signers {
+        network.move_keys_to_signers(&network.node_names()).await?;
+    }
+    Ok(network)
 }
 
 async fn create_or_open(

@@ -41,6 +41,7 @@ async fn ensure_key(
     let secret = keys::generate();
     if !dry_run {
         keys::write_plain(path, &secret)?;
+        network.stop_signer(name).await?;
         restart_if_running(network, name).await?;
     }
     Ok(secret.public())
@@ -56,10 +57,11 @@ pub(in crate::commands) async fn candidate(
     dry_run: bool,
 ) -> Result<GenesisValidator, CliError> {
     let home = Home::new(&network.node(name)?.home);
+    let key_path = Home::new(network.node(name)?.key_home()).validator_key_path();
     if !dry_run {
         network.mark_newcomer(name)?;
     }
-    let key = ensure_key(network, name, &home.validator_key_path(), dry_run).await?;
+    let key = ensure_key(network, name, &key_path, dry_run).await?;
     Ok(GenesisValidator {
         name: name.to_owned(),
         key,
@@ -125,7 +127,7 @@ async fn rotate_validator_key(
     context: &Context,
 ) -> Result<Report, CliError> {
     let ValidatorEntry { place, validator: old, .. } = entry;
-    let home = Home::new(&network.node(&old.name)?.home);
+    let home = Home::new(network.node(&old.name)?.key_home());
     let next = home.next_validator_key_path();
     let promote = || {
         std::fs::rename(&next, home.validator_key_path())

@@ -28,7 +28,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     let home = args.home.home();
-    if !home.validator_key_path().exists() {
+    if !home.has_validator_key() {
         return Err(CliError::failed(format!(
             "{} does not exist: pass the validator's home with --home, and restore its keys from the backup",
             home.validator_key_path().display()
@@ -37,7 +37,9 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let (started, mut noted) = (Instant::now(), Instant::now());
     let may_wait = || started.elapsed() < args.timeout;
     let Some(mut view) = request(&home, may_wait).await? else { return defer(&home, context) };
+    let has_signer = !home.validator_key_path().exists();
     while let Some(obstacle) = obstacle(&view) {
+        let obstacle = obstacle + if has_signer { " (its signer must be running)" } else { "" };
         if needs_upgrade(&view) {
             let network = local_network(&home)
                 .ok_or_else(|| governance::needs_upgrade(&view, "witan chain upgrade --from KEY"))?;

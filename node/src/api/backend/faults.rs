@@ -53,6 +53,11 @@ impl NodeBackend {
                         "a different kind, because only a validator can be Byzantine",
                     ));
                 }
+                let forges = matches!(behaviour, Lie::Equivocate | Lie::FalseShares);
+                if forges && self.ledgers.shared.signer.is_some() {
+                    let expected = "one that forges no signature, because this node's key is at a signer";
+                    return Err(RpcError::parameter("behaviour", expected));
+                }
                 Fault::Byzantine(attack_of(behaviour))
             }
             FaultEffect::Proposals { group, delay_ms } => {

@@ -31,6 +31,7 @@ const COUNTERS: &[(&str, &str)] = &[
         "witan_strict_read_fallbacks_total",
         "Strict reads that a poll could not serve, and that needed a transaction",
     ),
+    ("witan_signer_refusals_total", "Statements that the remote signer refused"),
     ("witan_log_lines_dropped_total", "Log lines lost because stderr blocked or failed"),
     ("witan_state_sync_rejected_total", "Invalid state sync responses from peers"),
     ("witan_state_sync_served_bytes_total", "Snapshot bytes sent to peers"),
@@ -66,6 +67,7 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     ("witan_reload_failed", "1 while a certificate or token file is unusable"),
     ("witan_ready", "1 if the node is ready to serve clients"),
+    ("witan_signer_connected", "1 if the remote signer answers, else 0; absent with a local key"),
     ("witan_voting", "1 if this validator votes in all its groups, else 0; NaN on a follower"),
     (
         "witan_problem",
@@ -100,6 +102,7 @@ const DISTRIBUTIONS: &[(&str, &str)] = &[
     ("witan_seal_duration_seconds", "Time from a block's timestamp until it is sealed"),
     ("witan_rpc_duration_seconds", "Duration of RPC calls, including any wait for a transaction"),
     ("witan_fsync_duration_seconds", "Duration of the consensus log's fsyncs"),
+    ("witan_signer_duration_seconds", "Time from a request to the remote signer until its answer"),
 ];
 
 pub(super) fn describe() {

@@ -7,7 +7,7 @@ use super::process::Process;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The maximum length of a network or node name, which is also used as a directory name.
 pub(super) const MAX_NAME: usize = 64;
@@ -15,8 +15,12 @@ pub(super) const MAX_NAME: usize = 64;
 const WRITTEN_BY_NODE: [&str; 3] = ["node.log", "data", "signed"];
 /// The depth below those paths at which a node writes: `data/ledger/FILE`.
 const WRITTEN_DEPTH: usize = 2;
-/// The marker file that stops a validator from starting in a copied home.
-pub(super) const COPY_MARKER: &str = "data/consensus/ORIGINAL";
+
+/// The marker files that stop a validator and its signer from starting in a copied home.
+pub(super) fn copy_markers(folder: &Path, name: &str) -> [PathBuf; 2] {
+    let home = folder.join(name);
+    [home.join("data/consensus/ORIGINAL"), super::signers::home_beside(&home).join("data/state/ORIGINAL")]
+}
 
 /// Whether a name is a single, ordinary path component.
 pub(super) fn is_plain_name(name: &str) -> bool {
@@ -61,9 +65,11 @@ pub(super) fn localize(mut description: Description, folder: &Path) -> Descripti
 pub(super) fn adopt_copied_homes(stored: &Description, folder: &Path) -> Result<(), LocalError> {
     for node in &stored.nodes {
         let home = folder.join(&node.name);
-        let marker = home.join(COPY_MARKER);
-        if !is_same_file(&node.home, &home) && marker.exists() && require_inside(folder, &marker).is_ok() {
-            std::fs::remove_file(&marker).map_err(LocalError::file("remove", &marker))?;
+        for marker in copy_markers(folder, &node.name) {
+            if !is_same_file(&node.home, &home) && marker.exists() && require_inside(folder, &marker).is_ok()
+            {
+                std::fs::remove_file(&marker).map_err(LocalError::file("remove", &marker))?;
+            }
         }
     }
     if stored

@@ -437,12 +437,14 @@ pub(super) fn write_twin(
     for folder in [twin.home.clone(), twin.home.join("keys"), twin.home.join("data")] {
         make_folder(&folder)?;
     }
-    for file in ["genesis.json", "keys/node.key", "keys/validator.key"] {
+    let signer = super::signers::section(first);
+    let key = signer.is_empty().then_some("keys/validator.key");
+    for file in ["genesis.json", "keys/node.key"].into_iter().chain(key) {
         let (from, to) = (first.home.join(file), twin.home.join(file));
         std::fs::copy(&from, &to).map_err(LocalError::file("copy", &from))?;
     }
     let is_newcomer = read_document(&first.home.join("config.toml"))?.text().contains(NEWCOMER);
-    write_private(&twin.home.join("config.toml"), &config(twin, audience, is_newcomer))
+    write_private(&twin.home.join("config.toml"), &(config(twin, audience, is_newcomer) + &signer))
 }
 
 /// Writes a node's home, with all other `nodes` as its peers.

@@ -3,7 +3,7 @@
 use super::description::{self, Description, NodeEntry};
 use super::error::LocalError;
 use super::process::{self, Process};
-use super::{Network, command, conflicts, folder, generate, members, ports};
+use super::{Network, command, conflicts, folder, generate, members, ports, signers};
 use futures::future::join_all;
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -28,7 +28,7 @@ impl Network {
 
     /// Starts a node with its existing keys and data, unless it is already running. Does not wait;
     /// see [`Network::wait_answering`] and [`Network::wait_ready`]. Homes that have keys but no
-    /// configuration get a new one first.
+    /// configuration get a new one first. A remote signer is started too.
     ///
     /// # Errors
     /// Fails if the node is unknown, one of its ports or a stopped node's peer port is taken, its
@@ -39,6 +39,7 @@ impl Network {
             members::configure_rebuilt_homes(root, description)?;
             let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
+            signers::start(root, &binary, node)?;
             if Process::running(node).is_some() {
                 return Ok(());
             }
@@ -115,16 +116,18 @@ impl Network {
         Ok(())
     }
 
-    /// Kills all nodes simultaneously, to simulate a total outage.
+    /// Kills all nodes and signers simultaneously, to simulate a total outage.
     ///
     /// # Errors
     /// Fails if a process does not exit.
     pub async fn kill_all(&mut self) -> Result<(), LocalError> {
-        for process in self.description.nodes.iter().filter_map(Process::recorded) {
+        let nodes = || self.description.nodes.iter();
+        for process in nodes().filter_map(Process::recorded).chain(nodes().filter_map(signers::process)) {
             process.signal(Signal::SIGKILL);
         }
         for name in self.node_names() {
             self.kill(&name).await?;
+            self.kill_signer(&name).await?;
         }
         Ok(())
     }
@@ -155,6 +158,9 @@ impl Network {
             return Err(unstoppable(name, *process));
         }
         self.forget(&self.node_names())?;
+        for name in self.node_names() {
+            self.stop_signer(&name).await?;
+        }
         for (node, _, ports) in running {
             if let Some(port) = ports.into_iter().find(|port| !ports::is_free(*port)) {
                 return Err(LocalError::PortTaken { node, port });
@@ -236,10 +242,15 @@ impl Network {
             )));
         }
         self.stop(name).await?;
+        self.stop_signer(name).await?;
         self.change(|_, description| {
             description.nodes.retain(|other| other.name != name);
             Ok(())
         })?;
+        let signer = super::signers::home_beside(&node.home);
+        if signer.exists() {
+            std::fs::remove_dir_all(&signer).map_err(LocalError::file("remove", &signer))?;
+        }
         std::fs::remove_dir_all(&node.home).map_err(LocalError::file("remove", &node.home))
     }
 

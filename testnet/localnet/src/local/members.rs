@@ -107,7 +107,8 @@ pub(super) fn configure_rebuilt_homes(root: &Path, description: &mut Description
         }
     }
     rebuilt.iter().try_for_each(|node| {
-        write_private(&node.home.join("config.toml"), &generate::config(node, &description.nodes, true))
+        let config = generate::config(node, &description.nodes, true) + &super::signers::section(node);
+        write_private(&node.home.join("config.toml"), &config)
     })
 }
 

@@ -6,6 +6,7 @@
 //! - `testnet.json`, the [`Description`] of nodes, addresses, accounts and groups;
 //! - `genesis.json` and `incarnation`, of which each home has a copy;
 //! - one home directory per node, with its configuration, keys, data and log;
+//! - `<node>-signer`, the home of a node's remote signer, if it has one;
 //! - `.saved`, the states that [`Network::revert`] returns to.
 //!
 //! Each node runs as `witan start --home <home>` and outlives the command that started it. A
@@ -27,6 +28,7 @@ mod ports;
 mod process;
 mod ready;
 mod saved;
+mod signers;
 mod temporary;
 mod twin;
 

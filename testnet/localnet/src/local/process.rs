@@ -40,6 +40,11 @@ impl Process {
         Process::recorded(node).filter(|process| process.is_running())
     }
 
+    /// Returns the running process with this pid.
+    pub(super) fn with_pid(pid: u32) -> Option<Process> {
+        Some(Process { pid, start_time: start_time(pid)? })
+    }
+
     pub(super) fn is_running(self) -> bool {
         start_time(self.pid) == Some(self.start_time)
     }
@@ -127,14 +132,25 @@ pub(super) fn spawn(
     environment: &[(String, String)],
     node: &NodeEntry,
 ) -> Result<Process, LocalError> {
-    let log_path = node.home.join("node.log");
-    let log = File::options().create(true).append(true).mode(0o600).open(&log_path);
-    let log = log.map_err(LocalError::file("open", &log_path))?;
-    let second = log.try_clone().map_err(LocalError::file("open", &log_path))?;
-    let refuse = |why: String| LocalError::Process { node: node.name.clone(), why };
+    spawn_in(binary, environment, &["start"], &node.name, &node.home.join("node.log"))
+}
+
+/// Like [`spawn`], for any command that serves the home that holds `log_path`.
+pub(super) fn spawn_in(
+    binary: &Path,
+    environment: &[(String, String)],
+    words: &[&str],
+    name: &str,
+    log_path: &Path,
+) -> Result<Process, LocalError> {
+    let log = File::options().create(true).append(true).mode(0o600).open(log_path);
+    let log = log.map_err(LocalError::file("open", log_path))?;
+    let second = log.try_clone().map_err(LocalError::file("open", log_path))?;
+    let refuse = |why: String| LocalError::Process { node: name.to_owned(), why };
     let mut child = Command::new(binary)
-        .args(["start", "--home"])
-        .arg(&node.home)
+        .args(words)
+        .arg("--home")
+        .args(log_path.parent())
         .envs(environment.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())
         .stdout(log)

@@ -2,9 +2,9 @@
 
 use super::description::{self, Description, NodeEntry, explorer, read_document, write_private};
 use super::error::LocalError;
-use super::folder::{COPY_MARKER, MAX_NAME, is_plain_name, require_inside};
+use super::folder::{MAX_NAME, copy_markers, is_plain_name, require_inside};
 use super::process::Process;
-use super::{Network, command, conflicts, generate, incarnation};
+use super::{Network, command, conflicts, generate, incarnation, signers};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -111,6 +111,7 @@ impl Network {
                 network.mark_incomplete(&format!("a revert was interrupted: run `{again}` again"))?;
                 for node in current.nodes.iter().filter(|node| find(&saved, &node.name).is_none()) {
                     remove(&node.home)?;
+                    remove(&signers::home_beside(&node.home))?;
                 }
                 for path in state_paths(&saved) {
                     path.parent()
@@ -152,8 +153,10 @@ fn find<'a>(description: &'a Description, name: &str) -> Option<&'a NodeEntry> {
 
 /// A copy of an open database would be torn.
 fn require_stopped(folder: &Path, description: &Description) -> Result<(), LocalError> {
-    let runs =
-        |node: &&NodeEntry| Process::running(node).is_some() || conflicts::runs_unrecorded(folder, node);
+    let runs = |node: &&NodeEntry| {
+        Process::running(node).or_else(|| signers::process(node)).is_some()
+            || conflicts::runs_unrecorded(folder, node)
+    };
     match description.nodes.iter().chain(&description.twins).find(runs) {
         Some(node) => Err(LocalError::Unable(format!("{} is still running: stop it first", node.name))),
         None => description.nodes.iter().try_for_each(|node| require_inside(folder, &node.home)),
@@ -166,7 +169,8 @@ fn state_paths(description: &Description) -> Vec<PathBuf> {
     let homes =
         description.nodes.iter().flat_map(|node| HOME_ENTRIES.map(|it| Path::new(&node.name).join(it)));
     let journals = ["", ".old"].map(|suffix| PathBuf::from(format!("{}{suffix}", acknowledged::FILE_NAME)));
-    homes.chain(journals).collect()
+    let signers = description.nodes.iter().map(|node| signers::home_beside(Path::new(&node.name)));
+    homes.chain(signers).chain(journals).collect()
 }
 
 /// Copies the state in `source` into a staging folder, which exists only while `finish` runs.
@@ -184,7 +188,11 @@ fn with_copy(
         }
         state_paths(description).iter().try_for_each(|path| copy(&source.join(path), &staging.join(path)))?;
         // All validators return to the same moment, so none of them contradicts what its peers remember.
-        description.nodes.iter().try_for_each(|node| remove(&staging.join(&node.name).join(COPY_MARKER)))
+        description
+            .nodes
+            .iter()
+            .flat_map(|node| copy_markers(&staging, &node.name))
+            .try_for_each(|it| remove(&it))
     };
     let result = stage().and_then(|()| finish(&staging));
     result.and(remove(&staging))

@@ -100,11 +100,23 @@ pub enum Step {
     HeadWriting,
     /// The head is on disk.
     HeadWritten,
+    /// The node has durable statements, but has not sent them to its signer.
+    SignToAsk,
+    /// The signer has admitted them, and is syncing its state.
+    SignerWriting,
+    /// The signer's state is on disk, but it has not answered.
+    SignerWritten,
+    /// The signatures reach the node, which has not sent or counted them.
+    SignedHeard,
 }
 
 impl Step {
     /// The further steps of an epoch change.
     pub const OF_EPOCHS: [Step; 3] = [Step::HeadToWrite, Step::HeadWriting, Step::HeadWritten];
+
+    /// The further steps with a remote signer.
+    pub const OF_SIGNERS: [Step; 4] =
+        [Step::SignToAsk, Step::SignerWriting, Step::SignerWritten, Step::SignedHeard];
 
     /// All steps within one epoch.
     pub const ALL: [Step; 31] = [
@@ -163,7 +175,7 @@ impl Step {
                 | Step::HeadToWrite
                 | Step::HeadWriting
                 | Step::HeadWritten
-        )
+        ) && !Step::OF_SIGNERS.contains(&self)
     }
 }
 
@@ -179,17 +191,21 @@ pub enum Whom {
     Other,
     /// All nodes at once, including followers, whose data could otherwise mask what the validators lost.
     All,
+    /// No node, but the signer of the one at the crash point.
+    Signer,
+    /// No node, but all signers at once.
+    Signers,
 }
 
 impl Whom {
-    /// All targets.
+    /// All targets that are nodes.
     pub const ALL: [Whom; 4] = [Whom::Author, Whom::Leader, Whom::Other, Whom::All];
 }
 
 /// The kind of crash, which determines the writes that survive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Crash {
-    /// Power loss: only synced writes survive.
+    /// Power loss: only synced writes survive. The node's signer loses power too.
     Power,
     /// Process crash: completed ledger writes survive too, even if unsynced.
     Process,
@@ -282,6 +298,11 @@ impl World {
         for (down, node) in (DOWN..).step_by(DOWN_STEP).zip(&hit) {
             self.inject(SimFault::crash(*node), down);
         }
+        match planned.whom {
+            Whom::Signer => self.crash_signer(at),
+            Whom::Signers => (0..self.scenario.all_nodes()).for_each(|home| self.crash_signer(home)),
+            _ => {}
+        }
         self.crash_points.crashed = Some(Crashed { node: at, step, hit });
         self.apply_faults();
         self.node(at).incarnation != incarnation
@@ -334,6 +355,7 @@ impl World {
                 std::iter::once(at).chain(0..self.scenario.nodes).find(is_other).into_iter().collect()
             }
             Whom::All => (0..self.scenario.all_nodes()).collect(),
+            Whom::Signer | Whom::Signers => Vec::new(),
         }
     }
 }

@@ -22,7 +22,7 @@ use witan_types::GroupId;
 pub(crate) const CLOCK_ERROR_MS: u64 = 150;
 
 /// Downtime of a crashed node, in microseconds.
-const DOWN: RangeInclusive<u64> = 1_000..=1_500_000;
+pub(crate) const DOWN: RangeInclusive<u64> = 1_000..=1_500_000;
 
 /// The kinds of fault that the simulator injects.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]

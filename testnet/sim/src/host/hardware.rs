@@ -179,6 +179,7 @@ impl Costs {
             | NodeEvent::PeerChanged(_)
             | NodeEvent::Disk(_)
             | NodeEvent::Sync(_)
+            | NodeEvent::Signer(_)
             | NodeEvent::Verified(_) => None,
         }
     }

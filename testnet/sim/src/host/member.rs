@@ -14,7 +14,7 @@ impl World {
     pub(super) fn credentials(&mut self, at: usize, group: GroupId, lost: Option<Seq>) -> Credentials {
         let keys = if self.scenario.recovers() { &self.recoveries.keys } else { &self.keys };
         let credentials = Credentials {
-            keys: keys.get(self.home(at)).cloned().unwrap_or_default(),
+            keys: keys.get(self.home(at)).into_iter().flatten().map(|key| self.as_held(key)).collect(),
             head: self.hosted(at, group).disk.head.clone(),
             lost,
             screens: self.detects_lost_records(at),

@@ -7,6 +7,7 @@ pub(crate) mod ingress;
 pub(crate) mod ledger_writer;
 mod member;
 pub(crate) mod node;
+pub(crate) mod signer;
 pub(crate) mod state_sync;
 
 use crate::checkers::{CheckResult, Durability, Order, Promise, WriteAhead, ensure};
@@ -74,6 +75,7 @@ impl World {
         if self.scenario.prunes() || self.scenario.recovers() {
             self.start_state_sync(at);
         }
+        self.connect_signer(at);
     }
 
     /// Makes a node's replicas match its directory.
@@ -110,7 +112,7 @@ impl World {
         let now = self.clocks(at);
         let home = self.home(at);
         let place = self.scenario.validator_index(group, home).map(ValidatorIndex);
-        let validator = place.map(|place| (place, self.scenario.validator_key(home)));
+        let validator = place.map(|place| (place, self.as_held(&self.scenario.validator_key(home))));
         let (forgets, detects_loss) = (self.attackers.forgets(at), self.detects_lost_records(at));
         let hosted = self.hosted(at, group);
         if forgets {
@@ -246,6 +248,7 @@ impl World {
                 self.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
             }
             Action::Read(id, cut) => self.queue_answer(at, id, cut),
+            Action::Sign(id, requests) => self.ask_signer(at, id, requests),
             Action::Unsupported(protocol) => self.on_unsupported(at, group, protocol),
         }
     }

@@ -80,6 +80,8 @@ pub struct Report {
     pub contracts: ContractCounts,
     /// The use of three-phase commit; all 0 unless the run has [`Plan::ThreePhase`](crate::Plan::ThreePhase).
     pub three_phase: ThreePhaseCounts,
+    /// The work of the remote signers; all 0 unless the run has [`Plan::Signers`](crate::Plan::Signers).
+    pub signers: SignerCounts,
     /// The longest time for which a participant held locks, in block time.
     pub participant_locks: LockTimes,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
@@ -242,6 +244,29 @@ pub struct RecoveryCounts {
     pub refused_changes: u64,
 }
 
+/// Counts of what the remote signers did.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct SignerCounts {
+    /// The requests that they signed.
+    pub signed: u64,
+    /// The requests that they refused.
+    pub refused: u64,
+    /// Their crashes.
+    pub crashes: u64,
+}
+
+impl fmt::Display for SignerCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} remote signatures, {} refusals, {} signer crashes",
+            self.signed, self.refused, self.crashes
+        )
+    }
+}
+
 /// Counts of the steps of three-phase commit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -331,6 +356,9 @@ impl fmt::Display for Report {
         let ContractCounts { deploys, calls, across, .. } = self.contracts;
         if deploys > 0 {
             write!(f, "{deploys} contracts, {calls} calls, {across} cross-shard transactions on them, ")?;
+        }
+        if self.signers != SignerCounts::default() {
+            write!(f, "{}, ", self.signers)?;
         }
         let ThreePhaseCounts { precommits, commit_verdicts, abort_verdicts } = self.three_phase;
         if self.three_phase != ThreePhaseCounts::default() {

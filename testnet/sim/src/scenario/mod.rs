@@ -275,6 +275,9 @@ impl fmt::Display for Scenario {
         if self.has_three_phase() {
             f.write_str(" --three-phase")?;
         }
+        if self.has_signers() {
+            f.write_str(" --signers")?;
+        }
         if !self.members.is_empty() && prospect.is_none() {
             let name = |index: &u16| format!("n{index}");
             let names = |places: &Vec<u16>| places.iter().map(name).collect::<Vec<_>>().join("+");
@@ -394,17 +397,16 @@ impl Scenario {
     /// Mixes three-phase commit into the load, with epoch changes and at least two shards. Call it last.
     #[must_use]
     pub fn with_three_phase(self) -> Scenario {
-        fn wrap_innermost(plan: Plan) -> Plan {
-            match plan {
-                Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, Box::new(wrap_innermost(*inner))),
-                Plan::Reads(inner) => Plan::Reads(Box::new(wrap_innermost(*inner))),
-                Plan::Contracts(inner) => Plan::Contracts(Box::new(wrap_innermost(*inner))),
-                plan => Plan::ThreePhase(Box::new(plan)),
-            }
-        }
         let plan = self.plan.clone();
         let scenario = if self.has_epochs() { self } else { self.with_epochs().planned(plan) };
-        Scenario { shards: scenario.shards.max(2), plan: wrap_innermost(scenario.plan.clone()), ..scenario }
+        let plan = scenario.plan.clone().wrap_innermost(Plan::ThreePhase);
+        Scenario { shards: scenario.shards.max(2), plan, ..scenario }
+    }
+
+    /// Gives every node a remote signer. Call it after all methods that change the plan.
+    #[must_use]
+    pub fn with_signers(self) -> Scenario {
+        Scenario { plan: self.plan.clone().wrap_innermost(Plan::Signers), ..self }
     }
 
     /// Creates one shard per member list. Each list contains ascending validator indexes.
@@ -545,11 +547,11 @@ impl Scenario {
     }
 
     pub(crate) fn has_three_phase(&self) -> bool {
-        let mut plan = &self.plan;
-        while let Plan::Epochs(_, inner) | Plan::Reads(inner) | Plan::Contracts(inner) = plan {
-            plan = inner;
-        }
-        matches!(plan, Plan::ThreePhase(_))
+        self.plan.layers().any(|plan| matches!(plan, Plan::ThreePhase(_)))
+    }
+
+    pub(crate) fn has_signers(&self) -> bool {
+        self.plan.layers().any(|plan| matches!(plan, Plan::Signers(_)))
     }
 
     /// Returns the plan without its epoch changes.
@@ -562,17 +564,9 @@ impl Scenario {
         if self.reads() { crate::workload::reads::CALM_US } else { 0 }
     }
 
-    /// Returns the plan without its epoch changes, reads, contracts and commit protocols.
+    /// Returns the plan without its epoch changes, reads, contracts, commit protocols and signers.
     pub(crate) fn inner_plan(&self) -> &Plan {
-        let mut plan = &self.plan;
-        while let Plan::Epochs(_, inner)
-        | Plan::Reads(inner)
-        | Plan::Contracts(inner)
-        | Plan::ThreePhase(inner) = plan
-        {
-            plan = inner;
-        }
-        plan
+        self.plan.layers().last().unwrap_or(&self.plan)
     }
 
     /// Returns the number of Byzantine members that every group of genesis is large enough to tolerate.

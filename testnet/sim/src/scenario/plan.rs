@@ -89,6 +89,35 @@ pub enum Plan {
         /// The message, numbered from 1 in order of arrival after the submission; 0 means no stall.
         message: u64,
     },
+    /// A plan in which every validator's keys are at a remote signer, which twins share. Random faults also crash the
+    /// signers. It goes inside all other plans that wrap one.
+    Signers(Box<Plan>),
+}
+
+impl Plan {
+    /// This plan and those that it wraps, outermost first.
+    pub(crate) fn layers(&self) -> impl Iterator<Item = &Plan> {
+        std::iter::successors(Some(self), |plan| match plan {
+            Plan::Epochs(_, inner)
+            | Plan::Reads(inner)
+            | Plan::Contracts(inner)
+            | Plan::ThreePhase(inner)
+            | Plan::Signers(inner) => Some(inner),
+            _ => None,
+        })
+    }
+
+    /// Wraps the innermost plan.
+    pub(crate) fn wrap_innermost(self, wrap: fn(Box<Plan>) -> Plan) -> Plan {
+        let within = |inner: Box<Plan>| Box::new(inner.wrap_innermost(wrap));
+        match self {
+            Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, within(inner)),
+            Plan::Reads(inner) => Plan::Reads(within(inner)),
+            Plan::Contracts(inner) => Plan::Contracts(within(inner)),
+            Plan::ThreePhase(inner) => Plan::ThreePhase(within(inner)),
+            plan => wrap(Box::new(plan)),
+        }
+    }
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -144,7 +173,8 @@ impl World {
             | Plan::Epochs(..)
             | Plan::Reads(_)
             | Plan::Contracts(_)
-            | Plan::ThreePhase(_) => {
+            | Plan::ThreePhase(_)
+            | Plan::Signers(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
                 if self.scenario.reads() {
@@ -195,7 +225,11 @@ impl World {
     pub(crate) fn plan_step(&mut self) {
         match *self.scenario.inner_plan() {
             Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) => {}
-            Plan::Epochs(..) | Plan::Reads(_) | Plan::Contracts(_) | Plan::ThreePhase(_) => {}
+            Plan::Epochs(..)
+            | Plan::Reads(_)
+            | Plan::Contracts(_)
+            | Plan::ThreePhase(_)
+            | Plan::Signers(_) => {}
             Plan::CrashInMove { .. } => {
                 (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
                 self.apply_faults();

@@ -32,6 +32,7 @@ impl World {
                         .process
                         .as_ref()
                         .is_none_or(|it| !it.connections.contains_key(&from)) => {}
+            NodeEvent::Signer(news) => self.on_signer_news(at, news),
             NodeEvent::Sync(event) => self.sync_event(at, event),
             NodeEvent::Message(packet) if packet.group == STATE_SYNC => self.sync_message(at, packet),
             NodeEvent::Replica(group, ReplicaEvent::Envelope(envelope)) => self.envelope(at, group, envelope),

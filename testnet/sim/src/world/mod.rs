@@ -23,6 +23,7 @@ use crate::host::disk::Disk;
 use crate::host::hardware::Machines;
 use crate::host::ledger_writer::LedgerWriter;
 use crate::host::node::{Hosted, Node};
+use crate::host::signer::{SignerEvent, SignerNews, Signers};
 use crate::host::state_sync::SyncEvent;
 use crate::random::Random;
 use crate::recovery::Recoveries;
@@ -80,6 +81,7 @@ pub(crate) enum NodeEvent {
     PeerChanged(usize),
     Disk(WriterEvent),
     Sync(SyncEvent),
+    Signer(SignerNews),
     /// A verification thread has finished its turn.
     Verified(Size),
     /// An event for one of the node's groups.
@@ -153,6 +155,8 @@ pub(crate) enum SimEvent {
     Amnesia(usize),
     PeriodicCheck,
     Pruning(PruningEvent),
+    /// An event for the signer of a machine, tagged with its incarnation.
+    Signer(usize, u64, SignerEvent),
     RecoveryTick,
     /// A disaster strikes this group, or all groups.
     Disaster(GroupId),
@@ -176,6 +180,7 @@ pub(crate) struct World {
     pub(crate) ids: Vec<NodeId>,
     /// The validator keys of each machine.
     pub(crate) keys: Vec<Vec<SecretKey>>,
+    pub(crate) signers: Signers,
     pub(crate) epoch_faults: EpochFaults,
     /// The protocol version that each node has reported as unsupported.
     pub(crate) unsupported: BTreeMap<usize, u32>,
@@ -246,8 +251,9 @@ impl World {
         let client_pause_us = client_pause_us(&scenario, &mut random);
         let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
+            signers: Signers::new(&scenario, genesis.chain()),
             ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
-            accountability: Accountability::new(public, scenario.scheme, places.into_keys().collect()),
+            accountability: Accountability::new(public, scenario.scheme, accusable(&scenario, &places)),
             attackers,
             keys,
             epoch_faults: EpochFaults::default(),
@@ -459,6 +465,7 @@ impl World {
             SimEvent::Amnesia(at) => self.forget(at),
             SimEvent::PeriodicCheck => self.periodic_check(),
             SimEvent::Pruning(event) => self.pruning_event(event),
+            SimEvent::Signer(home, incarnation, event) => self.signer_event(home, incarnation, event),
             SimEvent::RecoveryTick => self.recovery_tick(),
             SimEvent::Disaster(group) => self.strike(group),
         }
@@ -488,6 +495,13 @@ fn client_pause_us(scenario: &Scenario, random: &mut Random) -> u64 {
     // Transactions take most of a run's CPU time, which runs with epochs spend on more seeds.
     let drawn_us = if scenario.has_epochs() { 3 * drawn_us } else { drawn_us };
     scenario.client_pause_us().unwrap_or(if scenario.recovers() { drawn_us.max(150_000) } else { drawn_us })
+}
+
+/// The attackers that may be accused. A signer makes a clone or a restored backup harmless.
+fn accusable(scenario: &Scenario, places: &BTreeMap<usize, Attack>) -> BTreeSet<usize> {
+    let is_guarded =
+        |attack: &Attack| scenario.has_signers() && matches!(attack, Attack::Twin | Attack::Forget);
+    places.iter().filter(|(_, attack)| !is_guarded(attack)).map(|(at, _)| *at).collect()
 }
 
 fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Genesis) -> Attackers {

@@ -171,6 +171,7 @@ impl World {
         if !drawn.is_empty() {
             *self.faults.counts.entry(kind).or_default() += 1;
         }
+        self.draw_signer_crash();
         drawn.into_iter().for_each(|(fault, duration_us)| self.inject_traced(fault, duration_us));
         self.apply_faults();
     }
@@ -250,6 +251,11 @@ impl World {
         self.cancel_reads(at);
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));
+        if self.scenario.has_signers()
+            && planned.map_or_else(|| self.random.chance(50), |it| it == Crash::Power)
+        {
+            self.crash_signer(self.home(at));
+        }
         let directory = self.signed_directory();
         let World { nodes, random, .. } = self;
         if let Some(node) = nodes.get_mut(at) {

@@ -199,6 +199,7 @@ impl World {
             reads: self.reads.counts,
             contracts: self.contracts.counts,
             three_phase: self.endings.counts,
+            signers: self.signers.counts,
             participant_locks: self.locking.of_participants,
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),

@@ -242,6 +242,21 @@ fn a_validator_that_does_not_vote_gives_the_cause_itself() {
 }
 
 #[test]
+fn missing_signers_are_told_first_and_not_as_a_partition() {
+    let stalled = || finding("NO_QUORUM", &["n2", "n3"], "No quorum.");
+    let mut answers = ALL.map(|name| answer(name, &["n2", "n3"], vec![stalled()]));
+    for (index, name) in [(2, "n2"), (3, "n3")] {
+        let unsigned = finding("SIGNER_UNAVAILABLE", &[name], &format!("{name} cannot sign."));
+        answers[index] = answer(name, &["n2", "n3"], vec![unsigned, stalled()]);
+    }
+    let told = said(&answers);
+    assert!(
+        told.starts_with("n2 cannot sign. n3 cannot sign. Do this. No quorum. Do this. Group 1"),
+        "{told}"
+    );
+}
+
+#[test]
 fn a_removed_node_is_not_reported_as_a_partition() {
     let mut answers = ALL.map(|name| answer(name, &[], Vec::new()));
     answers[0] = answer("n0", &ALL[1..], vec![finding("NO_QUORUM", &["n0"], "n0 was removed.")]);

@@ -58,6 +58,9 @@ pub(in crate::commands::testnet) struct Args {
     /// Admit only nodes listed in genesis; required for the engines that are not BFT
     #[arg(long)]
     permissioned: bool,
+    /// Move each validator's key to a remote signer, which runs as a process of its own
+    #[arg(long)]
+    pub(super) signers: bool,
     /// Minimum time between blocks, such as 200ms [default: 0]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     block_time: Option<Duration>,

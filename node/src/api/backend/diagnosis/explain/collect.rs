@@ -113,6 +113,11 @@ impl Diagnosis {
             faults: self.describe_faults(),
             links: self.links(&directory, &failures),
             voting_paused: self.ledgers.shared.is_voting_paused(),
+            signer: self.ledgers.shared.signer.as_ref().map(|watch| watch.state(now)),
+            unsigned: views
+                .iter()
+                .filter_map(|view| membership::unsigned(&view.status, self.ledgers.node))
+                .collect(),
             state_sync: views
                 .iter()
                 .filter_map(|view| Some((view.status.group, self.sync_progress(view)?)))

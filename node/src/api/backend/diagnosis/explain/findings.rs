@@ -6,6 +6,7 @@ mod isolation;
 mod membership;
 mod network;
 mod node;
+mod signer;
 
 pub(super) use age::Age;
 pub(super) use node::expires_everything;
@@ -34,6 +35,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     node::forked(situation, &mut found);
     network::wrong_genesis(situation, &mut found);
     isolation::isolated(situation, &mut found);
+    signer::unavailable(situation, &mut found);
     network::no_quorum(situation, &mut found);
     failover::stopped(situation, &mut found);
     node::state_sync(situation, &mut found);
@@ -47,6 +49,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     node::mempool(situation, &mut found);
     node::overloaded(situation, &mut found);
     node::disk(situation, &mut found);
+    signer::refusals(situation, &mut found);
     network::accused(situation, &mut found);
     network::locks(situation, &mut found);
     network::elsewhere(situation, &mut found);

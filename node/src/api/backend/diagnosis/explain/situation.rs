@@ -2,11 +2,12 @@
 
 use crate::health::backlog::QueueAges;
 use crate::health::disk::DiskFigures;
+use crate::health::signer::SignerState;
 use crate::health::space::Space;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_replica::host::state_sync::SyncProgress;
-use witan_types::{EngineKind, GroupId, Height};
+use witan_types::{EngineKind, Epoch, GroupId, Height, PublicKey};
 
 /// The time without a block, despite pending work and a quorum, after which a group is stuck. It exceeds several
 /// consecutive view timeouts.
@@ -67,6 +68,10 @@ pub(super) struct Situation {
     pub(super) faults: Vec<String>,
     /// Whether the operator has paused voting.
     pub(super) voting_paused: bool,
+    /// The remote signer, unless the key is local.
+    pub(super) signer: Option<SignerState>,
+    /// The groups in which it cannot sign, each with the running epoch and this member's key.
+    pub(super) unsigned: Vec<(GroupId, Epoch, PublicKey)>,
     /// The groups that need or fetch a snapshot.
     pub(super) state_sync: BTreeMap<GroupId, SyncProgress>,
     /// The link state of the other validators, and of other peers whose handshake fails, by name.

@@ -6,6 +6,7 @@ use witan_types::{EngineKind, GroupId};
 mod health_fields;
 mod lies;
 mod membership;
+mod signer;
 mod strangers;
 
 const ALL: [&str; 4] = ["n0", "n1", "n2", "n3"];

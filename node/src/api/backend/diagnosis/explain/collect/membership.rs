@@ -64,3 +64,12 @@ pub(super) fn is_superseded(directory: &Directory, own: &EpochRecord, connected:
     latest.is_some_and(|latest| latest.epoch > own.epoch && latest.members != own.members)
         && directory.serving_nodes(own.group).iter().any(|node| connected.contains(node))
 }
+
+/// The group, epoch and key of a seat that the remote signer cannot sign for.
+pub(super) fn unsigned(
+    status: &witan_replica::GroupStatus,
+    node: witan_types::NodeId,
+) -> Option<(witan_types::GroupId, witan_types::Epoch, witan_types::PublicKey)> {
+    let own = status.epoch.members.iter().find(|member| status.lacks_signer && member.node == node)?;
+    Some((status.group, status.epoch.epoch, own.key))
+}

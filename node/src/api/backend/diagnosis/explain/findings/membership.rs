@@ -59,7 +59,9 @@ pub(super) fn outdated(situation: &Situation, found: &mut Vec<Found>) {
 /// Reports that this node is not voting in a group of which it is a member.
 pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
-    if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
+    // A missing signer has a finding of its own.
+    let is_unsigned = |group: &GroupSituation| situation.unsigned.iter().any(|(id, ..)| *id == group.group);
+    if !situation.groups.iter().any(|group| group.lacks_own_vote() && !is_unsigned(group)) {
         return;
     }
     let (cause, fix) = if situation.voting_paused {
@@ -98,8 +100,12 @@ fn key_remedy(situation: &Situation, key: &MissingKey) -> String {
         MissingKey::Validator(id) => (id, "validator"),
         MissingKey::Node(id) => (id, "node"),
     };
+    let remedy = match (key, &situation.signer) {
+        (MissingKey::Validator(_), Some(_)) => "restart it once its signer holds that".into(),
+        _ => format!("restart it with that as keys/{file}.key"),
+    };
     let mut fix = format!(
-        "If {id} is its newest key, restart it with that as keys/{file}.key. Otherwise its ledger predates a \
+        "If {id} is its newest key, {remedy}. Otherwise its ledger predates a \
          rotation, and has to catch up."
     );
     if situation.lacks_root_quorum() {
@@ -172,7 +178,7 @@ pub(super) fn joiners(situation: &Situation, found: &mut Vec<Found>) {
             format!("Start {name}, or cancel its addition with `witan validator remove {name}`.")
         }
         Joining::WithNewKey => format!(
-            "Start {name} with its new key (for a rotation, in keys/validator-next.key), or cancel with \
+            "Start {name} with its new key (for a rotation, in keys/validator-next.key of its home or its signer's), or cancel with \
              `witan validator rotate-key {name} --cancel`."
         ),
         Joining::Shard => {

@@ -1,0 +1,65 @@
+//! An engine's statements that wait for a remote signer.
+//!
+//! A statement is offered for signing only once its record is durable. Otherwise a power failure could leave the signer with
+//! a promise that the engine has forgotten, and the signer would refuse its view changes for good.
+
+use crate::engine::{Seq, Unsigned};
+use std::collections::VecDeque;
+
+/// The blank statements, each under the place `P` that it has in the engine's state.
+#[derive(Clone, Debug)]
+pub(crate) struct Blanks<P> {
+    /// Those that are not durable, each with its record once that is written.
+    waiting: VecDeque<(Option<Seq>, P, Unsigned)>,
+    durable: Vec<(P, Unsigned)>,
+}
+
+impl<P> Default for Blanks<P> {
+    fn default() -> Blanks<P> {
+        Blanks { waiting: VecDeque::new(), durable: Vec::new() }
+    }
+}
+
+impl<P: PartialEq> Blanks<P> {
+    /// Adds a statement that the next [`Blanks::on_recorded`] covers.
+    pub(crate) fn push(&mut self, place: P, statement: Unsigned) {
+        self.waiting.push_back((None, place, statement));
+    }
+
+    /// Adds a durable statement. It replaces its predecessor only now, because a crash would have brought that one back
+    /// after later statements were signed.
+    pub(crate) fn push_durable(&mut self, place: P, statement: Unsigned) {
+        self.durable.retain(|(earlier, _)| *earlier != place);
+        self.durable.push((place, statement));
+    }
+
+    pub(crate) fn on_recorded(&mut self, seq: Seq) {
+        for (record, ..) in self.waiting.iter_mut().rev().take_while(|(record, ..)| record.is_none()) {
+            *record = Some(seq);
+        }
+    }
+
+    pub(crate) fn on_durable(&mut self, durable: Seq) {
+        let is_durable =
+            |(record, ..): &mut (Option<Seq>, P, Unsigned)| record.is_some_and(|seq| seq <= durable);
+        while let Some((_, place, statement)) = self.waiting.pop_front_if(is_durable) {
+            self.push_durable(place, statement);
+        }
+    }
+
+    /// The durable statements, oldest first.
+    pub(crate) fn list(&self) -> Vec<Unsigned> {
+        self.durable.iter().map(|(_, statement)| statement.clone()).collect()
+    }
+
+    /// Removes a durable statement, and returns its place.
+    pub(crate) fn take(&mut self, statement: &Unsigned) -> Option<P> {
+        let index = self.durable.iter().position(|(_, listed)| listed.bytes == statement.bytes)?;
+        Some(self.durable.remove(index).0)
+    }
+
+    /// Drops the durable statements that are no longer needed.
+    pub(crate) fn retain(&mut self, is_needed: impl Fn(&P) -> bool) {
+        self.durable.retain(|(place, _)| is_needed(place));
+    }
+}

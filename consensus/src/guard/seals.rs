@@ -1,0 +1,38 @@
+//! The guard's rule for seal shares: one result for each height.
+
+use super::{PlantedFault, Refusal, Verdict};
+use crate::planted::Planted;
+use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::BTreeMap;
+use witan_types::{Hash, Height};
+
+/// The number of heights whose results the guard remembers. A node asks for no share further above its durable seal, so it
+/// can ask again for every share that a power failure has cost it.
+pub const SEAL_WINDOW: Height = 64;
+
+/// The digest of the result at each height in the window.
+#[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub(super) struct Signed(BTreeMap<Height, Hash>);
+
+impl Signed {
+    /// The lowest height in the window.
+    fn floor(&self) -> Height {
+        self.0.last_key_value().map_or(0, |(highest, _)| highest.saturating_sub(SEAL_WINDOW - 1))
+    }
+
+    pub(super) fn admit(&mut self, height: Height, digest: Hash, planted: Planted<PlantedFault>) -> Verdict {
+        match self.0.get(&height) {
+            Some(signed) if *signed == digest && !planted.is(PlantedFault::RefusesRepeats) => {
+                return Ok(false);
+            }
+            Some(_) if !planted.is(PlantedFault::SealsTwice) => return Err(Refusal::Conflict),
+            None if height < self.floor() && !planted.is(PlantedFault::SealsBelowWindow) => {
+                return Err(Refusal::Outdated);
+            }
+            _ => {}
+        }
+        self.0.insert(height, digest);
+        self.0 = self.0.split_off(&self.floor());
+        Ok(true)
+    }
+}

@@ -1,0 +1,128 @@
+//! Statements under a remote key: they are persisted with a blank signature, and sent and counted once it is filled in.
+
+use super::message::proposal_bytes;
+use super::{HotStuff, Kind, Message, PlantedFault, Round, Vote};
+use crate::engine::{Seq, Unsigned};
+use std::sync::Arc;
+use witan_types::Signature;
+
+fn is_blank(message: &Message) -> bool {
+    match message {
+        Message::Proposal(proposal) => proposal.signature.is_blank(),
+        Message::Vote(vote) | Message::OrderVote(vote) => vote.signature.is_blank(),
+        Message::Timeout(timeout) => timeout.signature.is_blank(),
+        Message::Certificates(_)
+        | Message::Hello(_)
+        | Message::Fetch(_)
+        | Message::Blocks(_)
+        | Message::Gone(_) => false,
+    }
+}
+
+impl HotStuff {
+    /// The last statement of a kind with its round, if it is blank.
+    fn blank(&self, kind: Kind) -> Option<(Round, Unsigned)> {
+        let (state, instance) = (&self.state, &self.setup.instance);
+        match kind {
+            Kind::Proposal => {
+                let last = state.last_proposed.as_ref().filter(|last| last.signature.is_blank())?;
+                let bytes =
+                    proposal_bytes(instance, (last.round, last.block), &last.justify, last.tc.as_ref());
+                Some((last.round, bytes.into()))
+            }
+            Kind::Vote => {
+                let last = state.last_vote.as_ref().filter(|last| last.signature.is_blank())?;
+                Some((
+                    last.round,
+                    Unsigned { bytes: last.signing_bytes(instance, kind), lock: self.lock_of(last) },
+                ))
+            }
+            Kind::OrderVote => {
+                let last = state.last_order_vote.as_ref().filter(|last| last.signature.is_blank())?;
+                Some((last.round, last.signing_bytes(instance, kind).into()))
+            }
+            Kind::Timeout => {
+                let last = state.last_timeout.as_ref().filter(|last| last.signature.is_blank())?;
+                Some((last.round, kind.signing_bytes(instance, &(last.round, last.high_qc.round)).into()))
+            }
+        }
+    }
+
+    /// An upper bound on the round of a vote's parent, which no record holds. Every later timeout respects it.
+    fn lock_of(&self, vote: &Vote) -> Round {
+        let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
+        let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);
+        self.state.promises.one_chain_round.min(vote.round.saturating_sub(1)).min(reported)
+    }
+
+    /// Queues the statement that was just made, if it is blank.
+    pub(super) fn note_blank(&mut self, kind: Kind) {
+        if let Some((_, statement)) = self.blank(kind) {
+            self.blanks.push(kind, statement);
+        }
+    }
+
+    /// Queues the restored blank statements. The safety rules allow them in the order of round and kind.
+    pub(super) fn restore_blanks(&mut self) {
+        let kinds = [Kind::Proposal, Kind::Vote, Kind::OrderVote, Kind::Timeout];
+        let mut blanks: Vec<_> =
+            kinds.into_iter().filter_map(|kind| Some((kind, self.blank(kind)?))).collect();
+        blanks.sort_by_key(|(_, (round, _))| *round);
+        blanks.into_iter().for_each(|(kind, (_, statement))| self.blanks.push_durable(kind, statement));
+    }
+
+    /// Counts an own message whose record is durable, unless it is blank.
+    pub(super) fn count_own(&mut self, message: Message) {
+        if !is_blank(&message) || self.rules.0.is(PlantedFault::CountsBlank) {
+            self.on_message(self.setup.me, message);
+        }
+    }
+
+    /// Removes the blank messages from a step's output.
+    pub(super) fn withhold_blanks(&mut self) {
+        self.out.send.retain(|(_, message)| !is_blank(message) || self.rules.0.is(PlantedFault::SendsBlank));
+        if self.rules.0.is(PlantedFault::SignsBeforeDurable) {
+            self.blanks.on_durable(Seq::MAX);
+        }
+    }
+
+    /// Sends and counts a statement that the signer has signed. A refused one stays blank, and its promise holds.
+    pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
+        let is_last =
+            |engine: &HotStuff, kind| engine.blank(kind).is_some_and(|(_, it)| it.bytes == statement.bytes);
+        let kind = self.blanks.take(statement).filter(|kind| is_last(self, *kind));
+        let Some(message) = kind.zip(signature).and_then(|(kind, signature)| self.fill(kind, signature))
+        else {
+            return;
+        };
+        // Its record is durable, so it need not wait for later ones.
+        let queued = self.out.send.len();
+        self.send_signed(&message);
+        self.out.at_once.extend(self.out.send.drain(queued..));
+        if !matches!(message, Message::Proposal(_)) {
+            self.count_own(message);
+        }
+    }
+
+    fn fill(&mut self, kind: Kind, signature: Signature) -> Option<Message> {
+        let state = &mut self.state;
+        let fill_vote = |last: &mut Vote| {
+            last.signature = signature;
+            last.clone()
+        };
+        match kind {
+            Kind::Proposal => {
+                let last = state.last_proposed.as_mut()?;
+                last.signature = signature;
+                Some(Message::Proposal(last.with(Arc::clone(&self.tree.get(last.block)?.block))))
+            }
+            Kind::Vote => state.last_vote.as_mut().map(fill_vote).map(Message::Vote),
+            Kind::OrderVote => state.last_order_vote.as_mut().map(fill_vote).map(Message::OrderVote),
+            Kind::Timeout => {
+                let last = state.last_timeout.as_mut()?;
+                last.signature = signature;
+                Some(Message::Timeout(last.clone()))
+            }
+        }
+    }
+}
