@@ -2,9 +2,10 @@
 
 use crate::error::StorageError;
 use crate::families::{Family, Shape};
+use crate::formats;
 use crate::instance::Instance;
 use crate::options::Role;
-use crate::{formats, original};
+use crate::original;
 use rocksdb::{Cache, WriteBatch};
 use std::fmt;
 use std::path::Path;

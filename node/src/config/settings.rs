@@ -244,7 +244,7 @@ settings! {
     }
     /// A remote signer, which holds the validator key in place of this node.
     signer: Signer {
-        /// The path of its Unix socket, relative to the home; "0x<signer id>@host:port" for TLS; or "off".
+        /// The path of its Unix socket, relative to the home; "SIGNER_ID@host:port" for TLS; or "off".
         address: Optional<SignerAddress> = Optional(None);
     }
 }
