@@ -32,7 +32,7 @@ pub const MAX_REQUESTS: usize = 256;
 pub struct Request {
     /// The validator key.
     pub key: PublicKey,
-    /// What to sign.
+    /// The statement to sign.
     pub statement: Unsigned,
 }
 
@@ -59,7 +59,7 @@ pub enum Refusal {
     Conflict,
 }
 
-/// What one key has signed in its latest epoch of one group.
+/// The signing history of one key in its latest epoch of one group.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 struct Memory {
     epoch: Epoch,

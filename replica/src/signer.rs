@@ -1,4 +1,4 @@
-//! What a node knows of its remote signer.
+//! A node's view of its remote signer.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_consensus::engine::Instance;

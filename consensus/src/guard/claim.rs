@@ -12,7 +12,7 @@ use witan_types::{
     Transaction,
 };
 
-/// What the guard reads of a statement.
+/// The fields of a statement that the guard checks.
 pub(super) enum Claim {
     Batch,
     Seal(Height),

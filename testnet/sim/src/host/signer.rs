@@ -39,7 +39,7 @@ pub(crate) enum SignerEvent {
     Restart,
 }
 
-/// What a node hears from its signer.
+/// A message from a signer to its node.
 #[derive(Clone, Debug)]
 pub(crate) enum SignerNews {
     State(Option<SignerView>),
