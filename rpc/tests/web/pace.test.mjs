@@ -34,7 +34,10 @@ const peaksAt = ({ at }, text) => at("plot-interval").getByRole("img", { name: `
 
 /** The topmost pixel of group 1's colour in each column of the interval chart that has one. */
 const outline = ({ at }) => at("plot-interval").locator("canvas").evaluate((canvas) => {
-  const { data, width, height } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+  // Chromium warns if the page's own canvas is read twice.
+  const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d", { willReadFrequently: true });
+  copy.drawImage(canvas, 0, 0);
+  const { data, width, height } = copy.getImageData(0, 0, canvas.width, canvas.height);
   const isLine = (x, y) => [0x0d, 0x7a, 0x72, 0xff].every((channel, index) => Math.abs(data[(y * width + x) * 4 + index] - channel) < (index < 3 ? 8 : 128));
   const rows = Array.from({ length: height }, (_, y) => y);
   return Array.from({ length: width }, (_, x) => rows.find((y) => isLine(x, y))).filter((y) => y !== undefined);
@@ -44,6 +47,7 @@ test("an idle gap does not flatten a change of pace", async (t) => {
   const ui = await overviewOf(t, [{ gapMs: 50_000 }, ...repeat(100, 40), ...repeat(15, 400)]);
   await until("the line ends 25 px above its lowest point", () => outline(ui), (rows) => Math.max(...rows) - rows.at(-1) >= 25);
   await peaksAt(ui, "400 ms");
+  assert.ok((await outline(ui)).length > 100, "the line spans the chart");
   await assertFits(ui.page, "pace-idle");
   ui.assertClean();
 });
