@@ -4,9 +4,10 @@
 //! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
 //! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots, and [`inbound`] queues
 //! peers' messages for verification. Across its shards, the host serves `reads`, and schedules `rounds` and `look_ahead`.
-//! It also collects the replicas' statements for a remote signer (`signing`).
+//! It also collects the replicas' statements for a remote signer (`signing`), and submits their `failure_reports`.
 //! The node performs the actions on sockets and RocksDB, and the simulator on its models of them.
 
+mod failure_reports;
 pub mod inbound;
 mod ledger_sync;
 mod look_ahead;
@@ -36,6 +37,7 @@ use crate::peers::COLLECTION_PROTOCOL;
 use crate::replica::Group;
 use crate::stretch::Stretch;
 use crate::verify::{Arrival, MessageVerifier, VerifiedMessage};
+use failure_reports::FailureReports;
 use look_ahead::LookAhead;
 use reads::Reads;
 use rerouting::Rerouting;
@@ -132,6 +134,7 @@ pub struct Host<R> {
     rounds: Rounds,
     look_ahead: LookAhead,
     signing: Signing,
+    reports: FailureReports,
     last_id: u64,
     stretch: Stretch,
     rerouting: Rerouting,
@@ -163,6 +166,7 @@ impl<R> Host<R> {
             rounds: Rounds::default(),
             look_ahead: LookAhead::default(),
             signing: Signing::default(),
+            reports: FailureReports::default(),
             last_id,
             stretch,
             rerouting,
@@ -261,6 +265,7 @@ impl<R> Host<R> {
         self.groups.remove(&id);
         self.requests.retain(|_, request| request.group != id);
         self.rounds.remove(id);
+        self.reports.remove(id);
         self.reads.restart();
     }
 
@@ -293,6 +298,9 @@ impl<R> Host<R> {
 
     /// Steps one replica. An event for a group that is not hosted is dropped.
     pub fn step(&mut self, now: Now, id: GroupId, mut event: Event) {
+        if matches!(event, Event::Message(..)) {
+            self.reports.on_message(now.tick);
+        }
         if let Event::Message(Source::Node(from), message) = &event
             && message.plain().is_some_and(|plain| self.on_poll_message(now, (*from, id), plain))
         {
@@ -400,6 +408,7 @@ impl<R> Host<R> {
 
     /// Handles a peer's request, and returns whether a response was queued.
     pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, mut message: VerifiedMessage) -> bool {
+        self.reports.on_message(now.tick);
         if let Some(answer) = message.plain().and_then(|plain| self.answer_poll(now, from, plain)) {
             self.actions.push((message.group(), Action::Respond(responder, answer)));
             return true;
@@ -467,7 +476,7 @@ impl<R> Host<R> {
     /// Converts effects to actions: disk writes first, then messages, timers and notifications.
     fn queue(&mut self, now: Now, id: GroupId, mut effects: Effects, response: Option<Action<R>>) {
         let (directory, enrolment) = (effects.directory.take(), effects.enrolment.take());
-        let (reported, report) = effects.report.take().unzip();
+        self.hold_failure_report(now, id, &mut effects);
         let is_root_write = id == GroupId::ROOT && !effects.writes.is_empty();
         let has_news = directory.is_some() || !effects.misrouted.is_empty();
         let has_executed = effects.writes.iter().any(|(_, write)| matches!(write, LedgerWrite::Block(_)));
@@ -496,10 +505,10 @@ impl<R> Host<R> {
             self.announce_views(now);
             self.announce_epochs(now);
         }
-        self.actions.extend(reported.map(|report| (id, Action::Reported(report))));
-        for request in enrolment.into_iter().chain(report) {
+        if let Some(request) = enrolment {
             self.submit(now, GroupId::ROOT, vec![(Origin::Local, *request)]);
         }
+        self.submit_failure_reports(now);
         if has_news || has_executed {
             self.reroute(now, |group| has_news || group == id);
         }
