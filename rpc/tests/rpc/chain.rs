@@ -84,6 +84,10 @@ fn slice<T>(all: Vec<T>, skip: u32, at: ReadPoint) -> NewsSlice<T> {
 }
 
 impl Followed for FakeNode {
+    fn incarnation(&self) -> Option<witan_rpc::view::Incarnation> {
+        self.incarnation
+    }
+
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
         group.map_or(Ok(()), |group| self.group(group))?;
         Ok([(GroupId(1), self.chain.tip())].into())

@@ -1,6 +1,6 @@
 //! Lists page by page, and trials, over a real socket: what the fake node has, and what is refused before it hears of it.
 
-use crate::support::{FakeNode, TIP, block_id, devnet, put, secret};
+use crate::support::{FakeNode, TIP, block_id, devnet, put, secret, serve};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use witan_rpc::encoding::write_hex;
@@ -206,6 +206,27 @@ async fn a_cursor_that_no_list_gave_is_refused() {
         }
         let error = network.error("tx_list", params).await;
         assert_eq!(error["data"]["reason"], "CURSOR_INVALID", "{from:?}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn every_list_refuses_a_cursor_from_before_a_revert() {
+    let start = |id: &str| {
+        serve(FakeNode { incarnation: id.parse().ok(), ..FakeNode::default() }, server::RpcConfig::default())
+    };
+    let (before, after) = (start("0000000000000001").await, start("0000000000000002").await);
+    for (method, mut params) in [
+        ("chain_listBlocks", json!({"group": 1, "limit": 1})),
+        ("chain_listSigners", json!({"limit": 1})),
+        ("consensus_evidence", json!({"limit": 1})),
+        ("shard_locks", json!({"group": 1, "limit": 1})),
+        ("state_history", json!({"key": "0x61", "limit": 1})),
+        ("state_scan", json!({"prefix": "0x", "limit": 1})),
+        ("tx_list", json!({"limit": 1})),
+    ] {
+        params["cursor"] = before.result(method, params.clone()).await["nextCursor"].take();
+        before.result(method, params.clone()).await;
+        assert_eq!(after.error(method, params).await["data"]["reason"], "ABANDONED", "{method}");
     }
 }
 

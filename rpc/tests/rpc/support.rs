@@ -31,6 +31,7 @@ pub struct FakeNode {
     pub undecided: bool,
     /// What grows while others follow it.
     pub chain: FakeChain,
+    pub incarnation: Option<witan_rpc::view::Incarnation>,
 }
 
 impl Default for FakeNode {
@@ -54,6 +55,7 @@ impl Default for FakeNode {
             refusal: None,
             undecided: false,
             chain,
+            incarnation: None,
         }
     }
 }

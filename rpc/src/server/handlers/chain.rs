@@ -93,9 +93,11 @@ impl Handle for GetMembership {
 
 impl Handle for ListSigners {
     async fn handle(self, service: &Service) -> Result<view::SignerPage, RpcError> {
-        let from =
-            self.cursor.map(|cursor| cursor.parse().map_err(|_| RpcError::CursorInvalid)).transpose()?;
-        service.backend.signers(from, page(self.limit)?).await
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let from = paging.cursor.map(|text| text.parse().map_err(|_| RpcError::CursorInvalid)).transpose()?;
+        let mut signers = service.backend.signers(from, page(self.limit)?).await?;
+        signers.next_cursor = signers.next_cursor.map(|next| paging.next(next, Vec::new()));
+        Ok(signers)
     }
 }
 

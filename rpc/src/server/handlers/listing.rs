@@ -120,9 +120,10 @@ impl Handle for ListHistory {
 impl Handle for ListEvidence {
     async fn handle(self, service: &Service) -> Result<view::EvidencePage, RpcError> {
         let limit = page(self.limit)?;
-        let from = self.cursor.as_deref().map(cursor::read::<EvidenceFrom>).transpose()?;
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let from = paging.cursor.map(cursor::read::<EvidenceFrom>).transpose()?;
         let slice = service.backend.evidence(from, limit).await?;
-        let next_cursor = slice.next.map(|next| cursor::write(&next));
+        let next_cursor = slice.next.map(|next| paging.next(cursor::write(&next), Vec::new()));
         Ok(view::EvidencePage { items: slice.items, next_cursor })
     }
 }

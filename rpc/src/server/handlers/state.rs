@@ -274,7 +274,8 @@ impl Handle for GetShard {
 impl Handle for ListLocks {
     async fn handle(self, service: &Service) -> Result<view::LockPage, RpcError> {
         let (group, limit) = (self.group, page(self.limit)?);
-        let from = match &self.cursor {
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let from = match paging.cursor {
             None => None,
             Some(text) => {
                 let cursor: LockCursor = cursor::read(text)?;
@@ -286,7 +287,7 @@ impl Handle for ListLocks {
         };
         let slice = service.backend.locks(group, from, limit).await?;
         let next = |LockNext { record, key }| cursor::write(&LockCursor { group, record, key });
-        let next_cursor = slice.next.map(next);
+        let next_cursor = slice.next.map(next).map(|next| paging.next(next, Vec::new()));
         Ok(write_as(view::LockPage { items: slice.items, next_cursor }, self.encoding))
     }
 }

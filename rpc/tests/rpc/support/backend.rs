@@ -333,12 +333,8 @@ impl Backend for FakeNode {
 
     async fn signers(&self, _: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
         let item = SignerView { account: Account(secret().public()), allowed: true, per_minute: None };
-        Ok(SignerPage {
-            restricted: true,
-            open_budget: None,
-            items: vec![item; limit.min(2)],
-            next_cursor: None,
-        })
+        let next_cursor = (limit < 2).then(|| item.account.to_string());
+        Ok(SignerPage { restricted: true, open_budget: None, items: vec![item; limit.min(2)], next_cursor })
     }
 
     async fn moves(&self) -> Result<witan_rpc::MoveList, RpcError> {
