@@ -75,6 +75,8 @@ fn assert_caught_in(scenario: impl Fn(u64) -> Scenario, fault: PlantedFault, pro
     let violation = report.violation.as_ref().unwrap();
     println!("{fault:?}, seed {}: {}", report.seed, violation.what);
     assert!(promises.contains(&violation.promise), "{report}");
+    let control = run(&scenario(report.seed)).unwrap();
+    assert!(control.violation.is_none(), "the seed also fails without {fault:?}: {control}");
 }
 
 /// A lost or doubled write shows in any of these.
@@ -95,7 +97,8 @@ fn a_mutant_that_prepares_under_a_stale_map_is_caught() {
 fn a_mutant_that_does_not_move_ids_is_caught() {
     // Without faults a move is quick, so transactions from before it are still valid afterwards.
     let calm = |seed| moving(seed).with(EngineKind::Raft).planned(Plan::CrashInMove { step: 0 });
-    assert_caught_in(calm, PlantedFault::IdsNotMoved, &[Promise::Ownership]);
+    // The new owner then runs one again, or reports it as expired.
+    assert_caught_in(calm, PlantedFault::IdsNotMoved, &[Promise::Ownership, Promise::Durability]);
 }
 
 #[test]

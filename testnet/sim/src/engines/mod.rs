@@ -53,7 +53,10 @@ impl<E: WriteAheadRules + 'static> EngineAdapter for Erased<E> {
     }
 
     fn timer(&self, bytes: &[u8]) -> String {
-        format_decoded(E::Timer::decode(bytes))
+        // After the first epoch, the replica appends the epoch's number.
+        let without_epoch =
+            bytes.split_last_chunk::<{ size_of::<u64>() }>().map_or(bytes, |(timer, _)| timer);
+        format_decoded(E::Timer::decode(bytes).or_else(|_| E::Timer::decode(without_epoch)))
     }
 
     fn disk(&self) -> Box<dyn DurableState> {
