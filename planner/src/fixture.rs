@@ -44,6 +44,7 @@ fn healthy(group: GroupId, engine: EngineKind, members: &[String], node: u8) -> 
         engine,
         abandoned: false,
         failover_frozen: false,
+        signer_fault: None,
         highest_generation: 0,
         highest_epoch: Epoch(2),
         standing: Standing::Voting,

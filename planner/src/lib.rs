@@ -17,4 +17,6 @@ pub use recovery::{
     recover_all, recover_group, stalled_groups,
 };
 pub use refusal::Refusal;
-pub use report::{Channel, GroupReport, Local, ReplicaReport, Report, Standing, ValidatorReport};
+pub use report::{
+    Channel, GroupReport, Local, ReplicaReport, Report, SignerFault, Standing, ValidatorReport,
+};

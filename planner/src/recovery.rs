@@ -159,6 +159,15 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
     if let Some(host) = straddler.filter(|_| !request.force) {
         return Ok(Step::Wait(format!("{} is fetching seals of group {}", host.report.name, group.id)));
     }
+    // They would not sign in the new epoch either, and the group may need no recovery once they do.
+    let unsigned =
+        group.without_signer(|node| plan.recovery.members.iter().any(|it| it.validator.node == node));
+    if !unsigned.is_empty() && !request.force {
+        let names = unsigned.join(", ");
+        return Ok(Step::Wait(format!(
+            "no signer is available to {names}: start it, or choose other --members"
+        )));
+    }
     let (needed, current) = (plan.action.protocol(), group.survey.reference.roster.protocol);
     match is_shard && current < needed {
         true if request.upgrade => Ok(Step::Upgrade),

@@ -87,6 +87,8 @@ pub struct ReplicaReport {
     pub abandoned: bool,
     /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
     pub failover_frozen: bool,
+    /// Why its remote signer does not sign, if so.
+    pub signer_fault: Option<SignerFault>,
     /// The highest generation that it knows, including that of a recovery without a block.
     pub highest_generation: u32,
     /// The highest epoch that its log head or signing marker names. A restored ledger may be behind it.
@@ -113,6 +115,15 @@ pub struct ReplicaReport {
     pub unsealed_transactions: usize,
     /// The channels that have carried messages.
     pub channels: Vec<Channel>,
+}
+
+/// Why a member gets no signatures from its remote signer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SignerFault {
+    /// The signer is unreachable, or lacks the key.
+    Unavailable,
+    /// It has signed other statements in this epoch, or in a later one.
+    Refusing,
 }
 
 /// A node's part in a group.
@@ -293,6 +304,11 @@ impl ReplicaReport {
             engine: status.engine,
             abandoned: status.abandoned.is_some(),
             failover_frozen: status.engine.has_views() && !directory.may_fail_over(&status.tip),
+            signer_fault: status.lacks_signer.then_some(if status.is_refused {
+                SignerFault::Refusing
+            } else {
+                SignerFault::Unavailable
+            }),
             highest_generation: status.generation,
             highest_epoch: status.highest_epoch.max(status.epoch.epoch),
             standing: Standing::of(status),

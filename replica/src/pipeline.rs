@@ -60,8 +60,7 @@ pub(crate) struct Pipeline<S> {
     prefetched: Height,
     /// Whether the operator has paused voting.
     is_paused: bool,
-    /// The epoch and the executed height at the remote signer's latest refusal.
-    refused_at: Option<(Epoch, Height)>,
+    refusal: Option<remote::Refusal>,
     /// Whether a crash-fault engine follows nobody.
     is_leaderless: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
@@ -104,7 +103,7 @@ impl<S: Store> Pipeline<S> {
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
             prefetched: 0,
             is_paused: false,
-            refused_at: None,
+            refusal: None,
             is_leaderless: false,
             has_forked: false,
             confirmed_at: None,

@@ -115,8 +115,10 @@ pub struct GroupStatus {
     /// The time of the first block after the root group's latest recovery, unless it is pruned.
     pub recovered_at_ms: Option<u64>,
     /// Whether this member cannot sign, because its remote signer is unreachable, lacks its key, is in a later epoch, or
-    /// has refused a statement since the group's last block.
+    /// has refused a statement since the group's last block while another is due.
     pub lacks_signer: bool,
+    /// Whether it lacks its signer for one of the last two reasons, which a later epoch ends.
+    pub is_refused: bool,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -370,6 +372,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         // The engine may have decided a block meanwhile.
         step.effects.needs_schedule |= self.pipeline.needs_schedule(step.now);
         self.pipeline.await_seal(step);
+        self.pipeline.review_refusal(step.now);
         let settled = self.engine.as_ref().map(|engine| engine.get().settled()).unwrap_or_default();
         self.pipeline.context().members.triage().advance(self.pipeline.sealed(), settled);
         self.report_suspects(step);
@@ -539,6 +542,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             lacks_recovery: self.members_left_at().is_some(),
             recovered_at_ms: self.branches.recovered_at_ms,
             lacks_signer: pipeline.cannot_sign(),
+            is_refused: pipeline.is_refused(),
         }
     }
 

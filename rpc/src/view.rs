@@ -43,7 +43,7 @@ pub use listing::{
 };
 pub use membership::{
     ChannelView, EpochLinks, GroupMembership, HostedGroup, MembershipView, RecoveryAccepted, RootRecovery,
-    SignerPage, SignerView, Standing, ValidatorEntry, ValidatorState,
+    SignerFault, SignerPage, SignerView, Standing, ValidatorEntry, ValidatorState,
 };
 pub use moves::{
     HandoffPage, HandoffView, HotKey, MoveList, MoveState, MoveView, RebalancerView, ShardChange, ShardState,

@@ -86,12 +86,20 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     Ok(())
 }
 
+fn sets_signer(args: &Args) -> bool {
+    args.settings.iter().rfind(|(key, _)| key == "signer.address").is_some_and(|(_, value)| value != "off")
+}
+
 fn create(home: &Home, args: &Args, genesis: Option<&Genesis>) -> Result<Vec<KeyReport>, CliError> {
     let settings = config::edited(&Config::default().render(), &args.settings)?;
-    let address = args.settings.iter().rfind(|(key, _)| key == "signer.address");
-    match (args.signer_key, address.filter(|(_, value)| value != "off")) {
-        (Some(_), None) => return Err(CliError::failed("--signer-key needs --set signer.address=ADDRESS")),
-        (None, Some(_)) if !args.follower => {
+    match (args.signer_key, sets_signer(args)) {
+        (Some(key), _) if PublicKey(key.0).is_of_small_order() => {
+            return Err(CliError::failed(
+                "--signer-key has a small order, so anyone can forge its signatures",
+            ));
+        }
+        (Some(_), false) => return Err(CliError::failed("--signer-key needs --set signer.address=ADDRESS")),
+        (None, true) if !args.follower => {
             return Err(CliError::failed(
                 "a node with a signer has no validator key: pass the one that `witan signer init` printed as --signer-key",
             ));
@@ -124,6 +132,11 @@ fn complete(home: &Home, args: &Args) -> Result<Vec<KeyReport>, CliError> {
     if args.signer_key.is_some() {
         return Err(CliError::failed(
             "--signer-key applies only to a new home, and this one has its identity",
+        ));
+    }
+    if sets_signer(args) && home.validator_key_path().exists() {
+        return Err(CliError::failed(
+            "this home has a validator key: move it with `witan signer init --key` before you set signer.address",
         ));
     }
     let access = Access::of(&home.config(&Overrides::default())?);

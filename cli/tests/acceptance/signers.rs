@@ -197,12 +197,17 @@ async fn a_new_validator_gets_its_key_from_a_signer_and_restored_keys_get_no_sta
         let refused = call(format!("{init} {half}")).await;
         assert!(refused.code == Some(1) && refused.stderr.contains("--signer-key"), "{refused:?}");
     }
+    let refused = call(format!("{init} {address} --signer-key 0x{}", "0".repeat(64))).await;
+    assert!(refused.code == Some(1) && refused.stderr.contains("small order"), "{refused:?}");
     call(format!("{init} {at_signer} {address} --json")).await.json();
     call(format!("genesis new one --genesis {g} --json")).await.json();
     call(format!("genesis add-validator {n}/identity.json --genesis {g} --json")).await.json();
     let completed = call(format!("init --home {n} --chain {g}")).await;
     assert!(completed.stdout.contains("starts as validator v0"), "{completed:?}");
     assert!(!node.join("keys/validator.key").exists());
+    call(format!("init --home {n}2 --plain --json")).await.json();
+    let refused = call(format!("init --home {n}2 --chain {g} {address}")).await;
+    assert!(refused.code == Some(1) && refused.stderr.contains("has a validator key"), "{refused:?}");
     for home in [n, s] {
         assert_eq!(call(format!("keys list --home {home} --json")).await.json()[1]["public"], key);
     }
@@ -286,7 +291,7 @@ async fn a_shard_that_takes_the_number_of_a_dropped_one_can_be_recovered() {
         explained.contains("has signed other statements") && !explained.contains("partition"),
         "{explained}"
     );
-    succeed(&mut testnet, "chain recover --group 2").await;
+    succeed(&mut testnet, "chain recover --all").await;
     assert_eq!(finish(adding).await.code, Some(0));
     for node in testnet.names() {
         testnet.ready(&node).await;

@@ -1122,6 +1122,8 @@ export type HostedGroup = {
   sealedEpoch?: Epoch | null;
   /** The height of the latest sealed block. */
   sealedHeight: number;
+  /** Why this member's remote signer does not sign, if so. */
+  signerFault?: SignerFault | null;
   /** This node's part in the group. */
   standing: Standing;
   /** The number of transactions that the blocks above it ended. */
@@ -1829,6 +1831,9 @@ export type SignedTransactionJson = {
   /** The signing account. */
   signer: Account;
 };
+
+/** Why a member gets no signatures from its remote signer. */
+export type SignerFault = "unavailable" | "refusing";
 
 /** A page of the accounts that are allowed or have a quota: the result of `chain_listSigners`. */
 export type SignerPage = {

@@ -1,9 +1,9 @@
 //! The state of each group, according to all reports together.
 
 use super::{Request, branches};
-use crate::{GroupReport, Refusal, ReplicaReport, Report, Shape, Standing};
-use witan_types::GroupId;
+use crate::{GroupReport, Refusal, ReplicaReport, Report, Shape, SignerFault, Standing};
 use witan_types::action::GENERATIONS_PROTOCOL;
+use witan_types::{GroupId, NodeId};
 
 #[derive(Clone, Copy)]
 pub(super) struct Survey<'a> {
@@ -225,6 +225,7 @@ impl<'a> Group<'a> {
             let is_stranded = host.replica.failover_frozen && !host.votes();
             host.replica.standing == Standing::Voting
                 && host.replica.epoch >= self.latest.epoch
+                && host.replica.signer_fault.is_none()
                 && !is_stranded
         };
         self.count(votes) >= self.shape().founders()
@@ -241,6 +242,13 @@ impl<'a> Group<'a> {
                 && host.report.root_recoveries.as_ref().is_some_and(|it| it.len() < passed)
         };
         self.hosts.iter().find(lags).filter(|_| self.id != GroupId::ROOT && self.is_connecting())
+    }
+
+    /// The names of these nodes whose signers are unavailable.
+    pub(super) fn without_signer(&self, is_meant: impl Fn(NodeId) -> bool) -> Vec<&'a str> {
+        let hosts =
+            self.hosts.iter().filter(|host| host.replica.signer_fault == Some(SignerFault::Unavailable));
+        hosts.filter(|host| is_meant(host.report.node)).map(|host| host.report.name.as_str()).collect()
     }
 
     /// A member in the roster that responds, but has yet to open the group.

@@ -1,6 +1,6 @@
 use super::*;
 use crate::fixture::{NOW, Network, ONE, ROOT, TWO, identity, replace, request, rotate_key, set_members};
-use crate::{Channel, Standing};
+use crate::{Channel, SignerFault, Standing};
 use witan_types::generation::{first_epoch, start_ms};
 use witan_types::{BlockId, Hash, ValidatorIndex};
 
@@ -497,6 +497,23 @@ fn a_shard_with_a_member_that_promised_a_lost_view_is_recovered() {
     assert!(waits(&network), "the members only have to connect");
     network.replicas(ONE).for_each(|it| it.voters.retain(|name| name != "n1"));
     assert_eq!(planned(next(&network)).recovery.group, ONE);
+}
+
+#[test]
+fn a_group_whose_signers_refuse_is_recovered_and_one_whose_signers_are_down_waits() {
+    let with = |fault| {
+        let mut network = Network::four();
+        network.replicas(ONE).for_each(|it| it.has_quorum = false);
+        [2, 3].into_iter().for_each(|node| network.replica(node, ONE).signer_fault = Some(fault));
+        network
+    };
+    assert_eq!(planned(next(&with(SignerFault::Refusing))).recovery.group, ONE);
+    let network = with(SignerFault::Unavailable);
+    for step in [next(&network), recover_group(&network.0, ONE, &request())] {
+        assert!(matches!(&step, Ok(Step::Wait(why)) if why.contains("available to n2, n3")), "{step:?}");
+    }
+    let others = Request { members: vec!["n0".into(), "n1".into()], ..request() };
+    assert_eq!(seated(&planned(recover_group(&network.0, ONE, &others))).len(), 2);
 }
 
 #[test]

@@ -27,6 +27,7 @@ mod permissions;
 mod polls;
 mod proposing;
 mod recovery;
+mod refusals;
 mod rerouting;
 mod scheduling;
 mod screening;

@@ -177,6 +177,19 @@ pub struct HostedGroup {
     /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
     #[serde(default)]
     pub failover_frozen: bool,
+    /// Why this member's remote signer does not sign, if so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer_fault: Option<SignerFault>,
+}
+
+/// Why a member gets no signatures from its remote signer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum SignerFault {
+    /// The signer is unreachable, or lacks the key.
+    Unavailable,
+    /// It has signed other statements in this epoch, or in a later one.
+    Refusing,
 }
 
 /// A node's part in a group.

@@ -222,11 +222,16 @@ fn errors(stopped: &[&Answer]) -> Vec<String> {
 fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
     let answering: BTreeSet<&str> =
         answers.iter().filter(|it| it.answers).map(|it| it.name.as_str()).collect();
+    let findings =
+        answers.iter().filter_map(|answer| answer.explanation.as_ref()).flat_map(|said| &said.findings);
+    // A signer's refusal explains its node's absence from one group only.
+    let (refusals, others): (Vec<&Finding>, Vec<&Finding>) =
+        findings.partition(|it| it.reason == "SIGNER_UNAVAILABLE" && it.group.is_some());
+    let is_refused =
+        |group, name: &String| refusals.iter().any(|it| it.group == Some(group) && it.nodes.contains(name));
     // These nodes have a more specific finding than a partition.
-    let strays: BTreeSet<&str> = answers
-        .iter()
-        .filter_map(|answer| answer.explanation.as_ref())
-        .flat_map(|said| &said.findings)
+    let strays: BTreeSet<&str> = others
+        .into_iter()
         .filter(|finding| {
             ["WRONG_GENESIS", "ABANDONED_CHAIN"].iter().chain(&NOT_VOTING).any(|it| *it == finding.reason)
         })
@@ -238,7 +243,9 @@ fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
         let groups = answer.explanation.iter().flat_map(|said| &said.groups);
         // A follower needs no connection to every member.
         let groups = groups.filter(|group| group.view > 0 || group.leader.is_some() || !group.progressing);
-        let missing = groups.flat_map(|group| group.missing.iter().map(String::as_str));
+        let missing = groups
+            .flat_map(|it| it.missing.iter().filter(|name| !is_refused(it.group, name)))
+            .map(String::as_str);
         let cut: BTreeSet<&str> =
             missing.filter(|name| answering.contains(name) && !strays.contains(name)).collect();
         if !cut.is_empty() {

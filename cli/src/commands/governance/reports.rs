@@ -4,7 +4,7 @@ use crate::commands::nodes::Node;
 use crate::error::CliError;
 use witan_ledger::configuration::Roster;
 use witan_ledger::directory::Validator;
-use witan_planner::{Channel, GroupReport, ReplicaReport, Report, Standing, ValidatorReport};
+use witan_planner::{Channel, GroupReport, ReplicaReport, Report, SignerFault, Standing, ValidatorReport};
 use witan_rpc::{ChannelView, GroupMembership, HostedGroup, ValidatorEntry};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{EngineKind, PublicKey, Wire as _};
@@ -85,6 +85,10 @@ fn replica(hosted: HostedGroup, latest_engine: EngineKind) -> ReplicaReport {
         highest_generation: hosted.highest_generation,
         abandoned: hosted.abandoned,
         failover_frozen: hosted.failover_frozen,
+        signer_fault: hosted.signer_fault.map(|fault| match fault {
+            witan_rpc::SignerFault::Unavailable => SignerFault::Unavailable,
+            witan_rpc::SignerFault::Refusing => SignerFault::Refusing,
+        }),
         voters: hosted.voters,
         engine: hosted.engine.unwrap_or(latest_engine),
         highest_epoch: hosted.highest_epoch.unwrap_or(hosted.epoch),

@@ -257,6 +257,17 @@ fn missing_signers_are_told_first_and_not_as_a_partition() {
 }
 
 #[test]
+fn a_refusal_hides_a_partition_only_in_its_own_group() {
+    let told = |group| {
+        let mut answers = ALL.map(|name| answer(name, &["n3"], Vec::new()));
+        let refusal = finding("SIGNER_UNAVAILABLE", &["n3"], "n3 cannot sign.");
+        answers[3] = answer("n3", &[], vec![Finding { group: Some(GroupId(group)), ..refusal }]);
+        said(&answers)
+    };
+    assert!(!told(1).contains("partitioned") && told(2).contains("partitioned"), "{}\n{}", told(1), told(2));
+}
+
+#[test]
 fn a_removed_node_is_not_reported_as_a_partition() {
     let mut answers = ALL.map(|name| answer(name, &[], Vec::new()));
     answers[0] = answer("n0", &ALL[1..], vec![finding("NO_QUORUM", &["n0"], "n0 was removed.")]);

@@ -10,7 +10,7 @@ use witan_replica::GroupStatus;
 use witan_rpc::RpcError;
 use witan_rpc::parameter::IdText;
 use witan_rpc::view::{
-    ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RootRecovery, Standing,
+    ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RootRecovery, SignerFault, Standing,
     ValidatorEntry, ValidatorState,
 };
 use witan_types::genesis::GenesisValidator;
@@ -97,6 +97,10 @@ fn hosted_group(replica: ReplicaReport) -> HostedGroup {
         highest_generation: replica.highest_generation,
         abandoned: replica.abandoned,
         failover_frozen: replica.failover_frozen,
+        signer_fault: replica.signer_fault.map(|fault| match fault {
+            witan_planner::SignerFault::Unavailable => SignerFault::Unavailable,
+            witan_planner::SignerFault::Refusing => SignerFault::Refusing,
+        }),
         voters: replica.voters,
         engine: Some(replica.engine),
         highest_epoch: Some(replica.highest_epoch),

@@ -56,7 +56,7 @@ pub(super) fn refusals(situation: &Situation, found: &mut Vec<Found>) {
         let text = format!("{me}'s signer has refused a statement of group {group}: {refusal}.");
         let fix = format!(
             "Look for a second copy of {me} among the clients in `witan signer status`, and stop it. If there is \
-             none, {me} runs on restored data: rotate its key."
+             none and the group was not just recovered, {me} runs on restored data: rotate its key."
         );
         found.push(info("SIGNER_REFUSES", Some(group), &[me], text, fix));
     }
