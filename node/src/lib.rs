@@ -43,6 +43,8 @@ mod certificate;
 mod chaos;
 pub mod config;
 mod error;
+#[cfg(test)]
+mod fixtures;
 pub mod genesis_file;
 mod health;
 pub mod home;

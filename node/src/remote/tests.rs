@@ -1,5 +1,7 @@
 //! Queries to a remote group with Byzantine members. A response needs a proof, or enough members that agree.
 
+mod vectors;
+
 use super::message::Stamp;
 use super::*;
 use crate::maintenance::fixture::{Chains, SHARD};

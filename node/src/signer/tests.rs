@@ -1,3 +1,5 @@
+mod vectors;
+
 use super::client::{Endpoint, describe};
 use super::server::Server;
 use super::wire::{self, Call, MAX_CLIENTS, Reply};
