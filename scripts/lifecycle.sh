@@ -2,9 +2,10 @@
 # Prepares a folder with a CA and the applications, and runs the lifecycle check there. A failure keeps it.
 #
 #   scripts/lifecycle.sh target/debug/lifecycle target/release/witan [--for 30m] [--seed N] [--first ACTION,...]
+#       [--from /path/to/released/witan]
 set -eu
 
-[ $# -ge 2 ] || { echo "usage: $0 LIFECYCLE_BINARY WITAN_BINARY [--for TIME] [--seed N] [--first ACTION,...]" >&2; exit 2; }
+[ $# -ge 2 ] || { echo "usage: $0 LIFECYCLE_BINARY WITAN_BINARY [--for TIME] [--seed N] [--first ACTION,...] [--from BINARY]" >&2; exit 2; }
 lifecycle=$(realpath -e "$1")
 witan=$(realpath -e "$2")
 shift 2

@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 use tokio::process::Command;
 use witan_checks::slot_map;
 use witan_ledger::SlotMap;
-use witan_localnet::local::{DEFAULT_NAME, Network, Spec};
+use witan_localnet::local::{DEFAULT_NAME, Network};
 use witan_rpc::{Client, MembershipView, Order, ShardState, ShardView, Standing, ValidatorState};
-use witan_types::{EngineKind, GroupId, Key};
+use witan_types::{GroupId, Key};
 
 pub(crate) const MAX_TX_LIFETIME: Duration = Duration::from_secs(10);
 /// The time for anything that must happen eventually.
@@ -29,6 +29,9 @@ pub(crate) const SIGNED_NODES: [&str; 2] = ["n0", "n1"];
 pub(crate) const THROTTLED_ACCOUNT: usize = 4;
 /// The development account that deploys the tokens.
 pub(crate) const ISSUER_ACCOUNT: usize = 6;
+/// Each shard lacks one validator.
+const LAYOUT: &str = "--nodes 5 --shards 3 --permissioned --group-engines 2=pbft,3=raft \
+                      --group-nodes 1=n0+n2+n3+n4,2=n0+n1+n3+n4,3=n0+n1+n2+n4";
 /// Blocks of ports, below those that other local networks pick. A stopped node's ports thus stay free.
 const PORTS: std::ops::Range<u16> = 10_000..20_000;
 const PORTS_PER_RUN: usize = 1000;
@@ -65,6 +68,8 @@ pub(crate) struct Layout {
 pub(crate) struct Cluster {
     folder: PathBuf,
     binary: PathBuf,
+    /// An earlier release's binary, until the upgrade begins.
+    released: RefCell<Option<PathBuf>>,
     /// The nodes that applications know, whether they are up or not.
     nodes: RefCell<Vec<Node>>,
     /// The nodes that have lost their disks since the network last settled. No other may lose its vote.
@@ -75,37 +80,50 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    pub(crate) fn create(folder: &Path, binary: &Path, seed: u64) -> Fallible<Cluster> {
+    /// Creates a stopped network, with the `released` binary if there is one.
+    pub(crate) async fn create(
+        folder: &Path,
+        binary: &Path,
+        released: Option<&Path>,
+        seed: u64,
+    ) -> Fallible<Cluster> {
         let reserve = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
         let reservation = PORTS.step_by(PORTS_PER_RUN).find_map(reserve).ok_or("too many runs at once")?;
-        let without = |shard: u16| (GroupId(shard.into()), (0..5).filter(|node| *node != shard).collect());
-        let mut network = Network::create(&Spec {
-            dir: folder.into(),
-            validators: 5,
-            shards: 3,
-            group_engines: [(GroupId(2), EngineKind::Pbft), (GroupId(3), EngineKind::Raft)].into(),
-            group_nodes: (1..=3).map(without).collect(),
-            seed: Some(seed),
-            port_base: reservation.local_addr()?.port() + 10,
-            max_tx_lifetime: Some(MAX_TX_LIFETIME),
-            permissioned: true,
-            ..Spec::default()
-        })?;
-        network.add_follower()?;
-        let (folder, binary) = (folder.into(), binary.into());
-        Ok(Cluster {
-            folder,
-            binary,
+        let port = reservation.local_addr()?.port() + 10;
+        let cluster = Cluster {
+            folder: folder.into(),
+            binary: binary.into(),
+            released: released.map(Path::to_owned).into(),
             nodes: RefCell::default(),
             wiped: RefCell::default(),
             slots: RefCell::default(),
             _port_reservation: reservation,
-        })
+        };
+        let lifetime = MAX_TX_LIFETIME.as_secs();
+        let up =
+            format!("testnet up -d {LAYOUT} --seed {seed} --port-base {port} --max-tx-lifetime {lifetime}s");
+        let added = async {
+            cluster.witan(&up).await?;
+            cluster.witan("testnet add").await
+        };
+        added.await.and(cluster.witan("testnet down").await)?;
+        Ok(cluster)
+    }
+
+    /// The binary for commands, and for nodes that start from now on.
+    fn binary(&self) -> PathBuf {
+        self.released.borrow().as_ref().unwrap_or(&self.binary).clone()
+    }
+
+    pub(crate) fn use_current_binary(&self) {
+        self.released.take();
     }
 
     pub(crate) async fn launch(&self) -> Fallible {
         certificates::install(self).await?;
-        self.network()?.move_keys_to_signers(&SIGNED_NODES.map(String::from)).await?;
+        if self.released.borrow().is_none() {
+            self.network()?.move_keys_to_signers(&SIGNED_NODES.map(String::from)).await?;
+        }
         for name in self.network()?.node_names() {
             self.commission(&name).await?;
             self.publish(&name)?;
@@ -127,7 +145,7 @@ impl Cluster {
 
     /// Reads the network's files anew, because commands change them.
     pub(crate) fn network(&self) -> Fallible<Network> {
-        Ok(Network::open(&self.folder, DEFAULT_NAME)?.with_binary(&self.binary))
+        Ok(Network::open(&self.folder, DEFAULT_NAME)?.with_binary(self.binary()))
     }
 
     pub(crate) fn nodes(&self) -> Vec<Node> {
@@ -214,8 +232,10 @@ impl Cluster {
     async fn run(&self, line: &str, stdout: Option<File>) -> Fallible {
         let mut log = File::options().create(true).append(true).open(self.folder.join("operator.log"))?;
         writeln!(log, "{} $ witan {line}", humantime::format_rfc3339_millis(std::time::SystemTime::now()))?;
-        let mut command = Command::new(&self.binary);
-        command.args(line.split(' ')).current_dir(self.path("")).env("WITAN_DIR", &self.folder);
+        let mut command = Command::new(self.binary());
+        let directory =
+            Some(self.path("")).filter(|path| path.exists()).unwrap_or_else(|| self.folder.clone());
+        command.args(line.split(' ')).current_dir(directory).env("WITAN_DIR", &self.folder);
         command.stdout(stdout.unwrap_or(log.try_clone()?)).stderr(log).kill_on_drop(true);
         match tokio::time::timeout(DEADLINE, command.status()).await.ok().transpose()? {
             Some(status) if status.success() => Ok(()),

@@ -2,6 +2,7 @@
 
 use crate::Fallible;
 use crate::protocol::{Entry, Failure, Reply, Request};
+use crate::usage::Usage;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::fs::File;
@@ -44,6 +45,8 @@ pub(crate) enum Event {
         kept_us: u64,
         at_us: u64,
     },
+    /// A sample of the measured node's resources.
+    Usage(Usage),
     /// The run could not go on, for example because a node crashed.
     Abort(String),
 }

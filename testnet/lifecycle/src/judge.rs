@@ -2,6 +2,7 @@
 
 mod branches;
 pub(crate) mod coverage;
+pub(crate) mod growth;
 mod locks;
 mod outcomes;
 mod payments;
@@ -39,6 +40,9 @@ pub(crate) fn verdicts(events: &[Event]) -> BTreeMap<&'static str, Vec<String>> 
     let mut aborts: Vec<String> = events.iter().filter_map(abort).collect();
     let mut verdicts = BTreeMap::from([("coverage", coverage::gaps(events))]);
     verdicts.insert("recoveries", recoveries::judge(events));
+    if !growth::peaks(events).is_empty() {
+        verdicts.insert("growth", growth::judge(events));
+    }
     verdicts.insert("polls", tallies::fallbacks(events));
     for branch in branches::all(events) {
         let Some(index) = Index::of(&branch) else {

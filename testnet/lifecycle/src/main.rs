@@ -13,9 +13,11 @@ mod judge;
 mod nemesis;
 mod operator;
 mod protocol;
+mod released;
 mod run;
 mod rust_application;
 mod tokens;
+mod usage;
 mod workload;
 
 use clap::Parser;
@@ -56,6 +58,9 @@ fn report(events: &[history::Event]) -> Fallible {
     const SHOWN: usize = 5;
     for (what, count) in judge::coverage::counts(events) {
         println!("{count:>8}  {what}");
+    }
+    for (what, [first, second, last]) in judge::growth::peaks(events) {
+        println!("peak {what} of {}: {first}, {second}, {last}", usage::MEASURED_NODE);
     }
     let verdicts = judge::verdicts(events);
     for (name, violations) in &verdicts {

@@ -51,8 +51,10 @@ impl<'a> Nemesis<'a> {
         let (kind, began_us) = (self.kinds.draw(&mut self.rng)?, history.now_us());
         let lasts = Duration::from_millis(self.rng.random_range(2000..8000));
         let (network, known) = (cluster.network()?, cluster.nodes());
-        let indexed =
-            (0..).zip(network.node_names()).filter(|(_, name)| known.iter().any(|it| it.name == *name));
+        let is_target = |name: &str| {
+            known.iter().any(|it| it.name == name) && !(matches!(kind, Kind::Kill) && self.run.spares(name))
+        };
+        let indexed = (0..).zip(network.node_names()).filter(|(_, name)| is_target(name));
         let mut targets: Vec<Who> = indexed.map(|(index, _)| Who::Node(index)).collect();
         targets.shuffle(&mut self.rng);
         let nodes = targets.iter().take(1).copied().collect();

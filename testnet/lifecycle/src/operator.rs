@@ -5,6 +5,7 @@ mod recoveries;
 use crate::cluster::{Cluster, FULL_NODES, Layout, MAX_TX_LIFETIME};
 use crate::nemesis::Nemesis;
 use crate::run::{Deck, Run, pick};
+use crate::usage::MEASURED_NODE;
 use crate::workload::Workloads;
 use crate::{Fallible, certificates};
 use rand::RngExt as _;
@@ -89,7 +90,7 @@ impl<'a> Operator<'a> {
     pub(crate) async fn act(&mut self, chosen: Option<Action>) -> Fallible {
         self.renew_rejoins().await?;
         let layout = self.cluster.settle().await?;
-        let action = chosen.map_or_else(|| self.actions.draw(&mut self.rng), Ok)?;
+        let action = chosen.map_or_else(|| self.draw(), Ok)?;
         let began_us = self.run.history.now_us();
         let shard = pick(&layout.shards, &mut self.rng)?.group;
         let mut others: Vec<&str> = layout.members.validators.iter().map(|it| &*it.validator.name).collect();
@@ -124,6 +125,14 @@ impl<'a> Operator<'a> {
         let detail = detail.map_err(|error| format!("{action:?}: {error}"))?;
         self.cluster.settle().await.map_err(|error| format!("after {action:?} ({detail}): {error}"))?;
         self.run.history.step(format!("{action:?}"), detail, began_us)
+    }
+
+    /// Skips the loss of the network while a node must keep running.
+    fn draw(&mut self) -> Fallible<Action> {
+        match self.actions.draw(&mut self.rng)? {
+            Action::LoseNetwork if self.run.spares(MEASURED_NODE) => self.draw(),
+            action => Ok(action),
+        }
     }
 
     /// Rotates the keys that may have used up their rejoins.
@@ -246,7 +255,8 @@ impl<'a> Operator<'a> {
     /// Restores a snapshot that is one fault old.
     async fn restore(&mut self) -> Fallible<String> {
         let cluster = self.cluster;
-        let (source, target) = (pick(FULL_NODES, &mut self.rng)?, pick(cluster.nodes(), &mut self.rng)?.name);
+        let targets = cluster.nodes().into_iter().filter(|node| !self.run.spares(&node.name));
+        let (source, target) = (pick(FULL_NODES, &mut self.rng)?, pick(targets, &mut self.rng)?.name);
         cluster.witan(&format!("snapshot create --home {source} --out backup.snapshot")).await?;
         self.nemesis.strike(Duration::ZERO).await?;
         cluster.settle().await?;

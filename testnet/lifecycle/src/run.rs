@@ -6,11 +6,12 @@ use crate::history::{CLIENTS, Event, Recorder, UPGRADE};
 use crate::nemesis::Nemesis;
 use crate::operator::{Action, Operator};
 use crate::workload::Workloads;
-use crate::{Fallible, judge, tokens};
+use crate::{Fallible, judge, released, tokens, usage};
 use futures::future::try_join_all;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::{IteratorRandom as _, SliceRandom as _};
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::process::Command;
@@ -36,6 +37,9 @@ pub(crate) struct Options {
     /// Selects the actions, faults and requests, but not their timing [default: random]
     #[arg(long)]
     seed: Option<u64>,
+    /// The binary of an earlier release, as an absolute path, which creates the network before it is upgraded
+    #[arg(long, value_name = "BINARY")]
+    from: Option<PathBuf>,
     /// Actions to perform before the random ones
     #[arg(long, value_name = "ACTION,...", value_delimiter = ',')]
     first: Vec<Action>,
@@ -46,6 +50,8 @@ pub(crate) struct Run<'a> {
     pub(crate) history: &'a Recorder,
     pub(crate) applications: Vec<Application<'a>>,
     seed: u64,
+    /// Whether the measured node must keep running, so that a leak shows.
+    is_measuring: Cell<bool>,
 }
 
 pub(crate) async fn run(options: &Options) -> Fallible {
@@ -57,9 +63,9 @@ pub(crate) async fn run(options: &Options) -> Fallible {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (mut terminate, mut hangup) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
     let history = Recorder::create(&options.folder.join("history.jsonl"))?;
-    let cluster = Cluster::create(&options.folder, &options.witan, seed)?;
+    let cluster = Cluster::create(&options.folder, &options.witan, options.from.as_deref(), seed).await?;
     let applications = spawn_applications(options, &cluster, &history)?;
-    let run = Run { cluster: &cluster, history: &history, applications, seed };
+    let run = Run { cluster: &cluster, history: &history, applications, seed, is_measuring: false.into() };
     let result = tokio::select! {
         result = Box::pin(run.play(options)) => result,
         result = try_join_all(run.applications.iter().map(Application::receive)) => result.map(drop),
@@ -99,9 +105,18 @@ impl Run<'_> {
         StdRng::from_seed(witan_types::sha256(&[&self.seed.to_le_bytes(), task.as_bytes()]).0)
     }
 
+    /// Whether a node must not be stopped.
+    pub(crate) fn spares(&self, name: &str) -> bool {
+        self.is_measuring.get() && name == usage::MEASURED_NODE
+    }
+
     async fn play(&self, options: &Options) -> Fallible {
         self.cluster.launch().await?;
-        let (workloads, began_us) = (Workloads::new(self)?, self.history.now_us());
+        let workloads = Workloads::new(self)?;
+        if options.from.is_some() {
+            Box::pin(workloads.transfer_during(released::age_and_upgrade(self))).await?;
+        }
+        let began_us = self.history.now_us();
         Box::pin(workloads.tally_during(self.cluster.upgrade())).await?;
         self.history.step(UPGRADE.into(), "chain upgrade".into(), began_us)?;
         self.cluster.settle().await?;
@@ -121,6 +136,7 @@ impl Run<'_> {
         tokio::select! {
             result = course => result,
             result = workloads.mirror() => result,
+            result = usage::record(self) => result,
         }
     }
 
@@ -138,6 +154,7 @@ impl Run<'_> {
             || (history.elapsed() < duration + MAX_OVERTIME
                 && !history.inspect(judge::coverage::gaps).is_empty())
         {
+            self.is_measuring.set(duration >= usage::MIN_DURATION && history.elapsed() > duration / 2);
             operator.act(None).await?;
         }
         Ok(())

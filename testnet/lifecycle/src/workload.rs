@@ -100,6 +100,20 @@ impl<'a> Workloads<'a> {
         tokio::try_join!(tally, change).map(drop)
     }
 
+    /// Only transfers during a change. An earlier release has neither consistent scans nor today's guarantees for reads.
+    pub(crate) async fn transfer_during(&self, change: impl Future<Output = Fallible>) -> Fallible {
+        let (mut worker, is_done) = (self.rust_worker("released transfer")?, Cell::new(false));
+        let change = async { change.await.map(|()| is_done.set(true)) };
+        let transfer = async {
+            while !is_done.get() && worker.pace().await {
+                let request = tallies::next_transfer(&mut worker);
+                worker.call(request).await?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(transfer, change).map(drop)
+    }
+
     /// Runs all workloads but the mirrors, until each has finished its step after `stop`.
     pub(crate) async fn run(&self) -> Fallible {
         let (sender, watcher) = (self.rust_worker("transfer")?, self.rust_worker("watch")?);

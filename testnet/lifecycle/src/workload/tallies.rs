@@ -21,16 +21,19 @@ pub(super) async fn transfer(mut worker: Worker<'_>) -> Fallible {
     Ok(())
 }
 
+pub(super) fn next_transfer(worker: &mut Worker<'_>) -> Request {
+    let number = worker.shared.next_transfer.replace(worker.shared.next_transfer.get() + 1);
+    let (from, to) = (worker.rng.random_range(0..ACCOUNTS), worker.rng.random_range(0..ACCOUNTS));
+    Request::Transfer { transfer: Transfer { number, from, to } }
+}
+
 /// Makes two transfers at once. It looks during them, and as soon as they are acknowledged.
 pub(super) async fn transfer_once(worker: &mut Worker<'_>) -> Fallible {
     let (application, mut nodes) = (worker.application, worker.shared.run.cluster.nodes());
     let first = worker.rng.random_range(0..nodes.len());
     nodes.rotate_left(first);
-    let number = worker.shared.next_transfer.replace(worker.shared.next_transfer.get() + 2);
-    let [one, other] = [number, number + 1].map(|number| {
-        let (from, to) = (worker.rng.random_range(0..ACCOUNTS), worker.rng.random_range(0..ACCOUNTS));
-        application.call(&nodes, Request::Transfer { transfer: Transfer { number, from, to } })
-    });
+    let number = worker.shared.next_transfer.get();
+    let [one, other] = [(); 2].map(|()| application.call(&nodes, next_transfer(worker)));
     let delay = COMMIT_TIME.mul_f64(worker.rng.random());
     let during = async {
         sleep(delay).await;
