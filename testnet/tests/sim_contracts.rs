@@ -94,7 +94,7 @@ fn a_mutant_that_reruns_a_contract_at_the_commit_is_caught() {
 
 #[test]
 fn a_mutant_whose_gets_ignore_the_lock_on_a_contract_is_caught() {
-    assert_caught(PlantedFault::ReadsSkipDescriptor, 2, &[Promise::Serializability]);
+    assert_caught(PlantedFault::ReadsSkipDescriptor, 16, &[Promise::Serializability]);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_mutant_whose_fuel_depends_on_the_cache_is_caught() {
 
 #[test]
 fn a_mutant_that_withdraws_more_than_the_contract_pays_is_caught() {
-    assert_caught(PlantedFault::WithdrawalWithoutPay, 7, &[Promise::Serializability]);
+    assert_caught(PlantedFault::WithdrawalWithoutPay, 9, &[Promise::Serializability]);
 }
 
 #[test]

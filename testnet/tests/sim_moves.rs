@@ -1,6 +1,6 @@
 //! Simulated slot moves, beside epoch changes and under the usual random faults.
 
-use crate::common::{hold_every_promise, sample};
+use crate::common::{first_violation, hold_every_promise, sample};
 use witan_ledger::two_phase::PlantedFault;
 use witan_testnet::sim::{Attacks, Plan, Promise, Scenario, run};
 use witan_types::EngineKind;
@@ -64,17 +64,19 @@ fn a_run_with_moves_replays_exactly() {
     assert_eq!(first.replay, "witan sim run -n 4 --engine hotstuff --shards 2 --moves --seed 2");
 }
 
-fn assert_caught(fault: PlantedFault, promises: &[Promise]) {
-    assert_caught_in(|seed| moving(seed).with(EngineKind::Raft).sharded(3), fault, promises);
+fn assert_caught(fault: PlantedFault, first: u64, promises: &[Promise]) {
+    assert_caught_in(|seed| moving(seed).with(EngineKind::Raft).sharded(3), fault, first, promises);
 }
 
-fn assert_caught_in(scenario: impl Fn(u64) -> Scenario, fault: PlantedFault, promises: &[Promise]) {
+fn assert_caught_in(
+    scenario: impl Fn(u64) -> Scenario,
+    fault: PlantedFault,
+    first: u64,
+    promises: &[Promise],
+) {
     let mutant = |seed| Scenario { ledger_fault: Some(fault), ..scenario(seed) };
-    let report = (1..=100).map(|seed| run(&mutant(seed)).unwrap()).find(|report| report.violation.is_some());
-    let report = report.unwrap_or_else(|| panic!("no seed found {fault:?}"));
-    let violation = report.violation.as_ref().unwrap();
-    println!("{fault:?}, seed {}: {}", report.seed, violation.what);
-    assert!(promises.contains(&violation.promise), "{report}");
+    let report = first_violation(&format!("{fault:?}"), first, mutant);
+    assert!(promises.contains(&report.violation.as_ref().unwrap().promise), "{report}");
     let control = run(&scenario(report.seed)).unwrap();
     assert!(control.violation.is_none(), "the seed also fails without {fault:?}: {control}");
 }
@@ -85,12 +87,12 @@ const LOST_WRITE: [Promise; 4] =
 
 #[test]
 fn a_mutant_that_freezes_without_draining_is_caught() {
-    assert_caught(PlantedFault::FreezeWithoutDrain, &LOST_WRITE);
+    assert_caught(PlantedFault::FreezeWithoutDrain, 13, &LOST_WRITE);
 }
 
 #[test]
 fn a_mutant_that_prepares_under_a_stale_map_is_caught() {
-    assert_caught(PlantedFault::PrepareUnderStaleMap, &LOST_WRITE);
+    assert_caught(PlantedFault::PrepareUnderStaleMap, 8, &LOST_WRITE);
 }
 
 #[test]
@@ -98,20 +100,20 @@ fn a_mutant_that_does_not_move_ids_is_caught() {
     // Without faults a move is quick, so transactions from before it are still valid afterwards.
     let calm = |seed| moving(seed).with(EngineKind::Raft).planned(Plan::CrashInMove { step: 0 });
     // The new owner then runs one again, or reports it as expired.
-    assert_caught_in(calm, PlantedFault::IdsNotMoved, &[Promise::Ownership, Promise::Durability]);
+    assert_caught_in(calm, PlantedFault::IdsNotMoved, 2, &[Promise::Ownership, Promise::Durability]);
 }
 
 #[test]
 fn mutants_that_let_two_shards_serve_a_slot_are_caught() {
     use PlantedFault::{ActivationBeforeRoot, CancelAfterFreeze, OldOwnerProvesAbsence};
-    for fault in [ActivationBeforeRoot, CancelAfterFreeze, OldOwnerProvesAbsence] {
-        assert_caught(fault, &[Promise::Ownership]);
+    for (fault, first) in [(ActivationBeforeRoot, 1), (CancelAfterFreeze, 77), (OldOwnerProvesAbsence, 1)] {
+        assert_caught(fault, first, &[Promise::Ownership]);
     }
 }
 
 #[test]
 fn a_mutant_that_expires_a_locked_key_is_caught() {
-    assert_caught(PlantedFault::LockedKeyExpires, &[Promise::Serializability, Promise::NoPanic]);
+    assert_caught(PlantedFault::LockedKeyExpires, 1, &[Promise::Serializability, Promise::NoPanic]);
 }
 
 /// `make sim-moves` runs it with thousands of seeds.

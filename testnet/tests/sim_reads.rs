@@ -1,6 +1,6 @@
 //! Simulated strict reads and consistent scans, under random faults with attackers, epochs, moves and TTLs.
 
-use crate::common::{hold_every_promise, sample};
+use crate::common::{first_violation, hold_every_promise, sample};
 use witan_ledger::two_phase::PlantedFault as LedgerFault;
 use witan_replica::PlantedFault;
 use witan_testnet::sim::{Attack, Attacks, Plan, Promise, Report, Scenario, run};
@@ -73,11 +73,9 @@ fn a_run_with_reads_replays_exactly() {
     assert_eq!(first.replay, "witan sim run -n 4 --engine hotstuff --shards 2 --reads --seed 2");
 }
 
-fn assert_caught(name: &str, mutant: impl Fn(u64) -> Scenario) {
-    let report = (1..=100).map(|seed| run(&mutant(seed)).unwrap()).find(|report| report.violation.is_some());
-    let report = report.unwrap_or_else(|| panic!("no seed found {name}"));
+fn assert_caught(name: &str, first: u64, mutant: impl Fn(u64) -> Scenario) {
+    let report = first_violation(name, first, mutant);
     let violation = report.violation.as_ref().unwrap();
-    println!("{name}, seed {}", report.seed);
     assert!(violation.promise == Promise::Serializability && violation.what.starts_with("node"), "{report}");
 }
 
@@ -92,7 +90,7 @@ fn mutants_of_the_poll_are_caught() {
         (PrimaryBackup, PollNeedsFewMarks),
     ]);
     for (engine, fault) in cases {
-        assert_caught(&format!("{fault:?} under {engine}"), |seed| Scenario {
+        assert_caught(&format!("{fault:?} under {engine}"), 1, |seed| Scenario {
             replica_fault: Some(fault),
             ..Scenario::of(seed, 4).with(engine).with_reads()
         });
@@ -101,7 +99,7 @@ fn mutants_of_the_poll_are_caught() {
 
 #[test]
 fn a_mutant_with_too_few_marks_believes_a_liar_and_a_laggard() {
-    assert_caught("f + 1 marks", |seed| Scenario {
+    assert_caught("f + 1 marks", 1, |seed| Scenario {
         replica_fault: Some(PlantedFault::PollNeedsFewMarks),
         ..Scenario::of(seed, 4).under(Attacks::All(Attack::MisleadSync)).with_reads()
     });
@@ -112,9 +110,16 @@ fn mutants_of_the_cut_are_caught() {
     use LedgerFault::{
         ReadsCompleteNothing, ReadsIgnoreCoordinators, ReadsIgnoreWrites, ScansIgnoreCausality,
     };
-    for fault in [ReadsIgnoreWrites, ReadsIgnoreCoordinators, ReadsCompleteNothing, ScansIgnoreCausality] {
-        assert_caught(&format!("{fault:?}"), |seed| Scenario {
+    for (fault, first) in [
+        (ReadsIgnoreWrites, 1),
+        (ReadsIgnoreCoordinators, 7),
+        (ReadsCompleteNothing, 1),
+        (ScansIgnoreCausality, 8),
+    ] {
+        assert_caught(&format!("{fault:?}"), first, |seed| Scenario {
             ledger_fault: Some(fault),
+            // A scan needs the root group.
+            root: fault == ScansIgnoreCausality,
             ..Scenario::of(seed, 4).sharded(3).with_reads()
         });
     }

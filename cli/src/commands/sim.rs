@@ -103,7 +103,7 @@ struct RunArgs {
     /// Also lose quorums and disks for good, restore backups and recover; implies --epochs, and slot moves
     #[arg(long, conflicts_with_all = ["moves", "reshard", "byzantine"])]
     recover: bool,
-    /// Also make strict reads and consistent scans, and check each against the committed state
+    /// Also make strict reads and, with the root group, consistent scans, and check each against the committed state
     #[arg(long, conflicts_with = "recover")]
     reads: bool,
     /// Also deploy, call and upgrade contracts; implies --epochs, two shards and, without --recover, --reads

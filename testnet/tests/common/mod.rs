@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
-use witan_testnet::sim::{Report, Scenario, Total, run_all};
+use witan_testnet::sim::{Report, Scenario, Total, run, run_all};
 
 /// Returns every run of a sweep, or every Nth with `WITAN_TEST_SAMPLE=N`, which the shorter test tiers set.
 pub(crate) fn sample<T>(runs: impl IntoIterator<Item = T>) -> Vec<T> {
@@ -23,6 +23,16 @@ pub(crate) fn hold_every_promise(scenarios: Vec<Scenario>) -> Vec<Report> {
     let bad: Vec<String> = reports.iter().filter(bad).map(Report::to_string).collect();
     assert!(bad.is_empty(), "{} of {count} runs are not as they should be:\n{}", bad.len(), bad.join("\n\n"));
     reports
+}
+
+/// Returns the first run from seed `first` on that violates an invariant. Start at the seed that a test prints, which
+/// moves whenever the simulated timing changes.
+pub(crate) fn first_violation(name: &str, first: u64, mutant: impl Fn(u64) -> Scenario) -> Report {
+    let mut reports = (first..first + 400).map(|seed| run(&mutant(seed)).unwrap());
+    let report =
+        reports.find(|report| report.violation.is_some()).unwrap_or_else(|| panic!("no seed found {name}"));
+    println!("{name}, seed {}", report.seed);
+    report
 }
 
 /// Runs the seeds `FIRST..LAST` of an environment variable, or the default ones, and prints each failure as it occurs.
