@@ -9,13 +9,13 @@ ACCEPTANCE := WITAN_TEST_BINARY="$(abspath $(WITAN))" $(CARGO) test --locked --w
 CAMPAIGN := $(CARGO) test --locked --workspace --test sim
 # Selecting an example enables the features of the tests, so that their build of the dependencies is reused.
 SAME_FEATURES := --example hello
-# The release that `test-upgrade`, `test-deb`, `api-check` and `bench` start from.
+# The release that `test-upgrade`, `test-deb`, `lifecycle`, `api-check` and `bench` start from.
 FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
-.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase sim-signers
+.PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase sim-signers fuzz-parsers soak-features
 
 ## Builds target/release/witan.
 build: install
@@ -71,11 +71,14 @@ test-upgrade: build
 	$(CARGO) build --locked --workspace --example upgrade
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM)) && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
 
-## Ages a network under faults for at least FOR, and judges what its clients were told: see docs/lifecycle.md.
+## Ages a network under faults for at least FOR, and judges what its clients were told: see docs/lifecycle.md. Release FROM
+## creates the network; with FROM= this build does.
 SEED ?= $(WITAN_TEST_SEED)
 lifecycle: build
 	$(CARGO) build --locked --workspace --bin lifecycle $(SAME_FEATURES)
-	sh scripts/lifecycle.sh "$(CARGO_TARGET_DIR)/debug/lifecycle" "$(WITAN)" --for $(FOR) $(if $(SEED),--seed $(SEED))
+	$(if $(FROM),old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM)) &&) \
+		sh scripts/lifecycle.sh "$(CARGO_TARGET_DIR)/debug/lifecycle" "$(WITAN)" --for $(FOR) \
+		$(if $(SEED),--seed $(SEED)) $(if $(FROM),--from "$$old")
 
 ## Checks `cargo package` and `cargo install --git` on the last commit. Compiles everything twice, and RocksDB the slow way.
 test-install: install
@@ -117,6 +120,17 @@ soak: build
 	echo "hotstuff, pbft and raft, 8 nodes, 3 groups of four nodes each"; \
 	$(WITAN) sim run -n 8 --shards 3 --group-engines 2=pbft,3=raft \
 		--group-nodes 1=n0+n1+n2+n3,2=n2+n3+n4+n5,3=n4+n5+n6+n7 --for $(FOR)
+
+## Fresh simulator seeds, for FOR in each of the largest combinations of options. Attackers need BFT engines, and exclude
+## recoveries; added shards exclude pruning.
+ALL_FEATURES := sim run -n 4 --shards 3 --contracts --three-phase --signers --for $(FOR)
+soak-features: build
+	$(WITAN) $(ALL_FEATURES) --moves --prune --byzantine --group-engines 2=pbft
+	$(WITAN) $(ALL_FEATURES) --reshard --byzantine --group-engines root=pbft,2=pbft
+	$(WITAN) $(ALL_FEATURES) --moves --prune --group-engines 1=raft,2=paxos,3=primary-backup
+	$(WITAN) $(ALL_FEATURES) --reshard --group-engines root=raft,2=paxos,3=primary-backup
+	$(WITAN) $(ALL_FEATURES) --recover --prune --group-engines 2=pbft,3=raft
+	$(WITAN) $(ALL_FEATURES) --recover --prune --group-engines root=paxos,2=paxos,3=primary-backup
 
 ## The simulator with epoch changes: EPOCH_SEEDS spread over engines, attackers, shards and pruning. Needs no node binary.
 EPOCH_SEEDS ?= 1..2000
@@ -192,6 +206,11 @@ bank: build
 REQUESTS ?= 100000
 fuzz: build
 	WITAN_FUZZ_REQUESTS=$(REQUESTS) $(ACCEPTANCE) requests_at_random -- --nocapture --test-threads 1
+
+## Coverage-guided fuzzing of each parser for FOR, or only of TARGETS: see docs/correctness.md. Installs cargo-fuzz once.
+fuzz-parsers: install
+	$(CARGO) build --locked --workspace --example fuzz_seeds
+	sh scripts/fuzz-parsers.sh "$(CARGO_TARGET_DIR)" $(FOR) $(TARGETS)
 
 ## Raft beside etcd, where Debian's etcd-server and etcd-client are installed: ROUNDS of it.
 ROUNDS ?= 5

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 24] = [
+const ARROWS: [(&str, &[&str]); 25] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("contracts/runtime", &["types"]),
@@ -47,6 +47,10 @@ const ARROWS: [(&str, &[&str]); 24] = [
     ),
     ("cli", &["types", "ledger", "light", "planner", "input", "rpc", "proofs", "node", "export", "testnet"]),
     ("tidy", &[]),
+    (
+        "fuzz",
+        &["types", "consensus", "runtime", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"],
+    ),
     (
         "compat/released-program",
         &[
