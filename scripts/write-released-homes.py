@@ -19,7 +19,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from released_homes import answers, crash, history
+from released_homes import answers, crash, history, version6
 from released_homes.network import (
     ENGINES,
     USER_GROUPS,
@@ -45,7 +45,7 @@ def pack(folder: Path, archive: Path) -> None:
     """Archives the regular files without logs, owners or times."""
     with tarfile.open(archive, "w:gz") as tar:
         for path in sorted(folder.rglob("*")):
-            if not path.is_file() or path.name == "node.log" or path.name.startswith("LOG"):
+            if not path.is_file() or path.name in ("node.log", "signer.log") or path.name.startswith("LOG"):
                 continue
             content = path.read_bytes()
             if path.name == "testnet.json":
@@ -99,6 +99,10 @@ def write_network(binary: Path, scratch: Path, out: Path) -> None:
         applications = history.reconfigure(network)
         other_keys = ["brief", applications["protected"], applications["moved"], *applications["expiring"]]
         ids += history.write_leases_and_large_values(network, tags)
+        version6.move_key_to_signer(network)
+        applications["contract"], later_ids = version6.write_features(network, tags)
+        ids += later_ids
+        other_keys += [tag + "three-phase" for tag in tags.values()]
         applications["expiring"] += [tag + "lease" for tag in tags.values()]
         history.truncate_ledgers(network, tags, written)
         ids += history.write_second_half(network, tags, account)

@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 from .network import GROUPS, Json, Network, op, require, until
+from .version6 import THREE_PHASE, deploy, increment
 
 # The most records in one import transaction.
 IMPORT_BATCH = 64
@@ -13,22 +14,23 @@ IMPORT_BATCHES = 4
 
 
 def leave_pending(network: Network, tags: dict[int, str]) -> list[Json]:
-    """Blocks channels so that one transaction commits at its coordinator only, and one stays prepared."""
+    """Blocks channels so that one transaction commits at its coordinator only, and two stay prepared."""
 
-    def prepare(name: str, participant: int) -> Json:
+    def prepare(name: str, participant: int, *more: Json, checks: Json = ()) -> Json:
         network.call_all("fault_set", kind="channel", fromGroup=participant, toGroup=1)
         keys = [tags[1] + name, tags[participant] + name]
-        tx_id = network.send(*(op("append", key, name) for key in keys), wait="accepted")
+        tx_id = network.send(*(op("append", key, name) for key in keys), *more, checks=checks, wait="accepted")
         until(f"{name} is prepared", lambda: network.is_locked(1, tx_id) and network.is_locked(participant, tx_id))
         return {"txId": tx_id, "decided": name == "decided", "keys": keys, "item": name, "participant": participant}
 
+    call = increment(deploy(network, 2)["contract"])
     decided = prepare("decided", 2)
     network.call_all("fault_set", kind="channel", fromGroup=1, toGroup=2)
     for entry in network.description()["nodes"]:
         oldest = network.call("fault_list", entry["name"])["items"][0]
         network.call("fault_clear", entry["name"], id=oldest["id"])
     until("the coordinator commits", lambda: network.call("tx_get", txId=decided["txId"])["status"] == "committed")
-    return [decided, prepare("undecided", 3)]
+    return [decided, prepare("undecided", 3), prepare("with-call", 4, call, checks=THREE_PHASE)]
 
 
 def interrupt_import(network: Network, tag: str) -> Json:

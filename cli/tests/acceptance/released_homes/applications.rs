@@ -1,4 +1,4 @@
-//! Expiries, write permissions and slot owners that a release stored still govern new blocks.
+//! Expiries, write permissions, slot owners and contracts that a release stored still govern new blocks.
 
 use super::fixture::{Applications, Fixture};
 use crate::wait::require_eq;
@@ -16,6 +16,15 @@ pub(super) async fn stored_rules_apply(fixture: &Fixture, keys: &Applications) {
 
     fails(fixture, &["tx", "add", &keys.moved, "-3", "--min", "0"], "OUT_OF_BOUNDS").await;
     fixture.run(&["tx", "add", &keys.moved, "-2", "--min", "0"]).await;
+
+    if let Some(contract) = &keys.contract {
+        let call = fixture.run(&["contract", "call", contract, "increment"]).await;
+        assert!(
+            call["output"] == "0x0300000000000000",
+            "{}",
+            fixture.problem(format!("the count is not 3: {call}"))
+        );
+    }
 }
 
 async fn fails(fixture: &Fixture, arguments: &[&str], reason: &str) {

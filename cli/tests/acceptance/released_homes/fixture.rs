@@ -60,6 +60,8 @@ pub(super) struct Applications {
     pub(super) protected: String,
     /// A counter with the value 2, in a slot that has moved.
     pub(super) moved: String,
+    /// A counter contract that stands at 2. Present from protocol version 6 on.
+    pub(super) contract: Option<String>,
 }
 
 /// An interrupted import.
@@ -214,6 +216,10 @@ fn relocate(network: &Path, port_base: u16) {
         }
         // The documented step for a validator's home that was copied: "Moving a home" in docs/recovery.md.
         fs::remove_file(home.join("data/consensus/ORIGINAL")).unwrap();
+        let signer = network.join(format!("{}-signer", node["name"].as_str().unwrap()));
+        if signer.exists() {
+            fs::remove_file(signer.join("data/state/ORIGINAL")).unwrap();
+        }
         with_addresses.push(home.join("config.toml"));
         node["home"] = json!(home);
     }
