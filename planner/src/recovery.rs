@@ -115,8 +115,11 @@ pub fn recover_all(reports: &[Report], request: &Request) -> Result<Step, Refusa
         } else if shard.quorum_witness().is_none() {
             let members = members::planned(&shard, request)?;
             let request = Request { members, engine: None, epoch: None, ..request.clone() };
-            // A shard that is beyond recovery must not keep the others down.
+            // A shard that lacks a signer or is beyond recovery must not keep the others down.
             match step(&shard, &request, Some(root.latest.generation)) {
+                Ok(wait @ Step::Wait(_)) if !shard.without_signer(|_| true).is_empty() => {
+                    otherwise = otherwise.and(Ok(wait));
+                }
                 Ok(step) => return Ok(step),
                 Err(refusal) => otherwise = otherwise.and(Err(refusal)),
             }
@@ -159,14 +162,8 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
     if let Some(host) = straddler.filter(|_| !request.force) {
         return Ok(Step::Wait(format!("{} is fetching seals of group {}", host.report.name, group.id)));
     }
-    // They would not sign in the new epoch either, and the group may need no recovery once they do.
-    let unsigned =
-        group.without_signer(|node| plan.recovery.members.iter().any(|it| it.validator.node == node));
-    if !unsigned.is_empty() && !request.force {
-        let names = unsigned.join(", ");
-        return Ok(Step::Wait(format!(
-            "no signer is available to {names}: start it, or choose other --members"
-        )));
+    if let Some(reason) = missing_signers(group, &plan.recovery).filter(|_| !request.force) {
+        return Ok(Step::Wait(reason));
     }
     let (needed, current) = (plan.action.protocol(), group.survey.reference.roster.protocol);
     match is_shard && current < needed {
@@ -177,6 +174,15 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
         }
         false => Ok(Step::Recover(Box::new(plan))),
     }
+}
+
+/// Members without their signers would not sign in the new epoch either, and the group may need no recovery once they do.
+fn missing_signers(group: &Group<'_>, recovery: &Recovery) -> Option<String> {
+    let names = group.without_signer(|node| recovery.members.iter().any(|it| it.validator.node == node));
+    let (is_missing, names, id) = (!names.is_empty(), names.join(", "), group.id);
+    is_missing.then(|| {
+        format!("no signer is available to {names}: start it, or run `witan chain recover --group {id}` with other --members")
+    })
 }
 
 fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<RecoveryPlan, Refusal> {
@@ -212,6 +218,7 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
     let action = Action::recover(recovery.clone(), generation.unwrap_or(0));
     roster.after(&action).map_err(Refusal::Invalid)?;
     let mut notes = [losses(group, base), member_notes, consequences(group, generation)].concat();
+    notes.extend(missing_signers(group, &recovery).map(|reason| format!("Warning: {reason}.")));
     if request.force {
         notes.push(
             "Warning: --force may hide that another group has acted on a lost block. The two could then no longer \

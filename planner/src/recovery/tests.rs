@@ -512,8 +512,10 @@ fn a_group_whose_signers_refuse_is_recovered_and_one_whose_signers_are_down_wait
     for step in [next(&network), recover_group(&network.0, ONE, &request())] {
         assert!(matches!(&step, Ok(Step::Wait(why)) if why.contains("available to n2, n3")), "{step:?}");
     }
+    assert!(says(&preview(&network.0, ONE, &request()).unwrap(), "available to n2, n3"));
     let others = Request { members: vec!["n0".into(), "n1".into()], ..request() };
     assert_eq!(seated(&planned(recover_group(&network.0, ONE, &others))).len(), 2);
+    assert_eq!(planned(next(&network.losing(&[TWO]))).recovery.group, TWO, "the other shard does not wait");
 }
 
 #[test]
