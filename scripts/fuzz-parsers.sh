@@ -34,8 +34,8 @@ export binary folder seconds
 # shellcheck disable=SC2016 # The inner shell expands them, with a target's name and its input limit as $1 and $2.
 echo "$targets" | xargs -L 1 -P "${JOBS:-$(nproc)}" sh -c '
     log=$folder/logs/$1.log
-    if WITAN_FUZZ_TARGET=$1 "$binary" "$folder/corpus/$1" -max_total_time="$seconds" -max_len="$2" -timeout=10 \
-        -artifact_prefix="$folder/findings/$1-" >"$log" 2>&1; then
+    if WITAN_FUZZ_TARGET=$1 "$binary" "$folder/corpus/$1" -max_total_time="$seconds" -max_len="$2" -len_control=0 \
+        -timeout=10 -artifact_prefix="$folder/findings/$1-" >"$log" 2>&1; then
         echo "$1: no finding: $(grep DONE "$log")"
     else
         echo "$1: FAILED, see $log"

@@ -30,7 +30,9 @@ fn seeds() -> Vec<Vec<u8>> {
     let of_engines =
         vectors::of_folder("consensus/vectors").into_iter().map(|it| Message::Engine(it).encode());
     let address = format!("{}@v0.example:27000", Hash([1; 32])).into_bytes();
-    let lists = ["replica/vectors.txt", "ledger/vectors.txt"].into_iter().flat_map(vectors::of_list);
+    let lists = ["replica/vectors.txt", "ledger/vectors.txt", "node/vectors/remote.txt"]
+        .into_iter()
+        .flat_map(vectors::of_list);
     of_engines.chain(lists).chain(vectors::of_folder("consensus/vectors")).chain([address]).collect()
 }
 

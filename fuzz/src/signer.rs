@@ -8,10 +8,10 @@ use crate::{KIB, MIB, Target, canonical, vectors};
 use wire::{Call, Reply};
 use witan_consensus::engine::{Instance, Unsigned};
 use witan_consensus::equivocation::conflict;
-use witan_consensus::guard::{Guard, Refusal, Request};
+use witan_consensus::guard::{Guard, Request};
 use witan_consensus::pbft::{Claim, Claims, Point};
 use witan_consensus::{hotstuff, pbft};
-use witan_types::{BlockId, ChainId, Epoch, GroupId, Hash, PublicKey, Signature, Wire as _};
+use witan_types::{BlockId, ChainId, Epoch, GroupId, Hash, PublicKey, Wire as _};
 
 pub(crate) const TARGET: Target =
     Target { name: "signer-requests", seeds, max_input: 8 * KIB, max_heap: 4 * MIB, parse };
@@ -47,14 +47,13 @@ fn seeds() -> Vec<Vec<u8>> {
         let request = |bytes| Request { key: PublicKey([7; 32]), statement: Unsigned::from(bytes) };
         Call::Sign(statements.into_iter().map(request).collect()).encode()
     };
-    let reply = Reply::Signed(vec![Ok(Signature([1; 64])), Err(Refusal::OldEpoch(Epoch(2)))]).encode();
     let histories = [
         [round(1), round(3)].concat(),
         [view(0), view(1)].concat(),
         others.clone(),
         [others.clone(), others].concat(),
     ];
-    histories.into_iter().map(call).chain([reply]).collect()
+    histories.into_iter().map(call).chain(vectors::of_list("node/vectors/signer.txt")).collect()
 }
 
 fn parse(input: &[u8]) -> bool {

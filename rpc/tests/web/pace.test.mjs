@@ -35,7 +35,7 @@ const peaksAt = ({ at }, text) => at("plot-interval").getByRole("img", { name: `
 /** The topmost pixel of group 1's colour in each column of the interval chart that has one. */
 const outline = ({ at }) => at("plot-interval").locator("canvas").evaluate((canvas) => {
   // Chromium warns if the page's own canvas is read twice.
-  const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d", { willReadFrequently: true });
+  const copy = new globalThis.OffscreenCanvas(canvas.width, canvas.height).getContext("2d", { willReadFrequently: true });
   copy.drawImage(canvas, 0, 0);
   const { data, width, height } = copy.getImageData(0, 0, canvas.width, canvas.height);
   const isLine = (x, y) => [0x0d, 0x7a, 0x72, 0xff].every((channel, index) => Math.abs(data[(y * width + x) * 4 + index] - channel) < (index < 3 ? 8 : 128));
