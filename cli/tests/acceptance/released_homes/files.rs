@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The releases whose fixtures must always be there.
-const RELEASES: [&str; 2] = ["e8f7685", "c0e00f1"];
+const RELEASES: [&str; 3] = ["e8f7685", "c0e00f1", "26b18b2"];
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("compat/data")
