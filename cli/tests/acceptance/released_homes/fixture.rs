@@ -115,8 +115,12 @@ impl Fixture {
         let tar = Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(folder.path()).status();
         assert!(tar.expect("tar is installed").success(), "tar can't unpack {}", archive.display());
         relocate(&folder.path().join("local"), port_base);
+        let mut testnet = Testnet::open(folder);
+        // A signer's key is encrypted.
+        let password = testnet.path("password.txt");
+        testnet.network.set_environment("WITAN_KEY_PASSWORD_FILE", password.to_str().unwrap());
         Fixture {
-            testnet: Testnet::open(folder),
+            testnet,
             expected: files::read_json(&source.join("expected.json")),
             label: files::label(source),
             started: Vec::new(),

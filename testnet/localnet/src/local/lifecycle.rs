@@ -39,7 +39,7 @@ impl Network {
             members::configure_rebuilt_homes(root, description)?;
             let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
-            signers::start(root, &binary, node)?;
+            signers::start(root, &binary, &environment, node)?;
             if Process::running(node).is_some() {
                 return Ok(());
             }

@@ -50,7 +50,12 @@ pub(super) fn process(node: &NodeEntry) -> Option<Process> {
 }
 
 /// Starts a node's signer unless it has none or it is running, and waits until it listens.
-pub(super) fn start(root: &Path, binary: &Path, node: &NodeEntry) -> Result<(), LocalError> {
+pub(super) fn start(
+    root: &Path,
+    binary: &Path,
+    environment: &[(String, String)],
+    node: &NodeEntry,
+) -> Result<(), LocalError> {
     let Some(home) = signer_home(node).filter(|_| process(node).is_none()) else { return Ok(()) };
     let (name, socket, log) = (format!("{}-signer", node.name), home.join(SOCKET), home.join("signer.log"));
     [&socket, &log, &home.join("data/state")]
@@ -58,7 +63,7 @@ pub(super) fn start(root: &Path, binary: &Path, node: &NodeEntry) -> Result<(), 
         .try_for_each(|path| folder::require_inside(root, path))?;
     folder::unlink(&socket).map_err(LocalError::file("remove", &socket))?;
     let (spawned, started) =
-        (process::spawn_in(binary, &[], &["signer", "start"], &name, &log)?, Instant::now());
+        (process::spawn_in(binary, environment, &["signer", "start"], &name, &log)?, Instant::now());
     while !socket.exists() {
         if !spawned.is_running() || started.elapsed() > START_TIMEOUT {
             spawned.signal(nix::sys::signal::Signal::SIGKILL);
@@ -126,7 +131,7 @@ impl Network {
     /// Fails if the node is unknown or the signer does not start.
     pub fn start_signer(&self, name: &str) -> Result<(), LocalError> {
         let _lock = self.lock()?;
-        start(&self.folder, &self.binary, self.node(name)?)
+        start(&self.folder, &self.binary, &self.environment, self.node(name)?)
     }
 
     /// Stops a node's signer, if that is running.
