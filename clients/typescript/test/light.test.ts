@@ -164,7 +164,7 @@ test("a checkpoint takes the place of genesis, whose keys count for nothing then
 
 test("a proof of a slot, an outcome or an epoch with a byte changed, or cut anywhere, is refused", () => {
   // Each third byte, or fewer in the shorter tiers: what ends in signatures takes its time, and light/ tries them all.
-  const stride = 3 * Number(process.env.WITAN_TEST_SAMPLE ?? 1);
+  const stride = 3 * Number(process.env["WITAN_TEST_SAMPLE"] ?? 1);
   const [slot, outcome, epoch] = [document("slot"), document("outcome"), document("epoch-later")];
   const judges: [string, string, (bytes: Uint8Array) => unknown][] = [
     ["slot", slot.proof.bytes, (bytes) => ofGroups().verifySlot(bytes, slot.slot)],
