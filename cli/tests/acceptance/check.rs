@@ -21,6 +21,22 @@ fn what_a_load_was_told_is_kept_over_a_crash_and_what_nobody_was_told_is_noticed
     });
 }
 
+#[test]
+fn a_node_that_exited_on_a_conflicting_seal_is_a_safety_failure_until_it_runs_again() {
+    on_four_validators(EngineKind::HotStuff, async |testnet| {
+        testnet.network.kill("n3").await.unwrap();
+        let mut log = OpenOptions::new().append(true).open(testnet.network.log_path("n3").unwrap()).unwrap();
+        writeln!(log, "the quorum sealed Outcome {{ .. }}, this node executed Outcome {{ .. }}").unwrap();
+        let said = testnet.run(&["testnet", "check", "--no-write"]).await;
+        assert!(said.code == Some(4) && said.stdout.contains("n3 has exited: the quorum sealed"), "{said:?}");
+
+        testnet.network.start("n3").unwrap();
+        testnet.ready("n3").await;
+        let said = testnet.run(&["testnet", "check", "--no-write"]).await;
+        assert_eq!(said.code, Some(0), "{said:?}");
+    });
+}
+
 async fn a_load_loses_nothing_when_a_node_crashes(testnet: &mut Testnet) {
     let page = testnet.path("load.html");
     let arguments =

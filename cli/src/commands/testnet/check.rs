@@ -1,5 +1,7 @@
 //! `witan testnet check`: the simulator's promises, asked of a live network through public RPC.
 
+mod exits;
+
 use super::access::{self, Need};
 use super::nodes::{self, Whole};
 use crate::commands::text;
@@ -9,6 +11,7 @@ use crate::output::{Output, Shade};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_testnet::check::{self, CheckReport, Finding, Node, Options, Outcome, Subject, Verdict};
+use witan_testnet::sim::Promise;
 use witan_types::Height;
 
 const EXAMPLE: &str = "\
@@ -51,6 +54,8 @@ pub(super) struct Args {
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Whole { genesis, nodes: named, stopped, acknowledged } =
         nodes::find(context, args.genesis.as_deref())?;
+    // Only a local network has a journal.
+    let local = acknowledged.as_ref().and_then(|_| context.network().ok());
     access::require(&named, if args.no_write { Need::Read } else { Need::ReadAndSubmit }, context).await?;
     let client = context.client_options()?;
     let node = |node: &nodes::NamedNode| Node::with_options(&node.name, &node.rpc, &client);
@@ -64,17 +69,26 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         ..Options::default()
     };
     let output = context.output;
+    let mut findings = Vec::new();
     let mut tell = |finding: &Finding| {
-        if !output.is_json() {
-            output.text(&shown(finding, output));
+        let mut finding = finding.clone();
+        if let Some(network) = local.as_ref().filter(|_| finding.promise == Promise::Agreement) {
+            exits::add_to(&mut finding, network);
         }
+        if !output.is_json() {
+            output.text(&shown(&finding, output));
+        }
+        findings.push(finding);
     };
     let subject = Subject { genesis, nodes, absent };
     let report = check::run(&subject, &options, &mut tell).await;
     if matches!(report, Err(check::CheckError::NobodyAnswers { .. })) {
         access::require_all(&named, Need::Read, context).await?;
     }
-    let report = report.map_err(CliError::failed)?;
+    let mut report = CheckReport { findings, ..report.map_err(CliError::failed)? };
+    if report.finding(Promise::Agreement).is_some_and(|it| it.verdict == Verdict::Broken) {
+        report.outcome = Outcome::Safety;
+    }
     output.result(&report, || summary(&report, output));
     match report.outcome {
         Outcome::Kept => Ok(()),

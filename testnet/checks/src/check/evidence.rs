@@ -114,6 +114,13 @@ pub enum Evidence {
         /// The node's own diagnosis, from `node_explain`.
         explanation: String,
     },
+    /// A local node has exited because a seal contradicts its chain.
+    Exit {
+        /// The node.
+        node: String,
+        /// Its report of both results.
+        message: String,
+    },
 }
 
 impl fmt::Display for Evidence {
@@ -137,6 +144,7 @@ impl fmt::Display for Evidence {
                 f,
                 "{node} reports {total} in {accounts} accounts ({how}), but genesis issued {issued}"
             ),
+            Evidence::Exit { node, message } => write!(f, "{node} has exited: {message}"),
             Evidence::History { violation } => f.write_str(violation),
             Evidence::Lock { node, group, key, tx_id, since_height, why } => write!(
                 f,
