@@ -90,6 +90,8 @@ def record(network: Network, queries: Iterator[Json], node: str = WITNESS) -> li
         result = network.call(method, node, **params)
         # Cursors are opaque, so a release may change their form.
         result.pop("nextCursor", None)
+        # It describes the lone witness, and not its data.
+        result.pop("outOfTouch", None)
         recorded.append({"method": method, "params": params, "result": result})
     return recorded
 
