@@ -5,6 +5,8 @@ use crate::usage::{MEASURED_NODE, Usage};
 
 /// The most that the peak of the last third of the samples may exceed the earlier one.
 const MAX_GROWTH_PERCENT: u64 = 15;
+/// The most that the peak may rise twice in a row.
+const MAX_STEADY_GROWTH_PERCENT: u64 = 5;
 
 type Measure = fn(&Usage) -> u64;
 
@@ -36,7 +38,10 @@ pub(super) fn judge(events: &[Event]) -> Vec<String> {
     }
     for (name, [first, second, last]) in peaks(events) {
         let earlier = first.max(second);
-        if last * 100 > earlier * (100 + MAX_GROWTH_PERCENT) {
+        let exceeds = |later: u64, earlier: u64, percent: u64| later * 100 > earlier * (100 + percent);
+        let is_steady = exceeds(second, first, MAX_STEADY_GROWTH_PERCENT)
+            && exceeds(last, second, MAX_STEADY_GROWTH_PERCENT);
+        if is_steady || exceeds(last, earlier, MAX_GROWTH_PERCENT) {
             violations.push(format!("the peak {name} of {MEASURED_NODE} rose from {earlier} to {last}"));
         }
     }
@@ -68,7 +73,7 @@ mod tests {
             violations(|step, usage| usage.memory_kib += step),
             ["the peak memory in KiB of n0 rose from 159 to 189"]
         );
-        assert_eq!(violations(|step, usage| usage.open_files += step).len(), 1);
+        assert_eq!(violations(|step, usage| usage.open_files += step / 3).len(), 1);
         assert_eq!(violations(|step, usage| usage.disk_kib += step * 5).len(), 1);
         assert_eq!(violations(|step, usage| usage.pid += u32::from(step > 40)).len(), 1);
     }
