@@ -4,7 +4,7 @@ use crate::Fallible;
 use crate::cluster::SIGNED_NODES;
 use crate::run::Run;
 
-/// What the release does to its network, so that its data have more than one epoch and slot map.
+/// The commands that give the released network several epochs and slot maps.
 const AGEING: [&str; 5] = [
     "chain upgrade",
     "tx put released/lease held --ttl 10m",
