@@ -57,10 +57,21 @@ async fn explanation(testnet: &Testnet, node: &str) -> Result<Explanation, Unmet
 
 /// Waits until a node finds this about these nodes, and checks its words.
 async fn finds(testnet: &Testnet, node: &str, reason: &str, nodes: &[&str]) -> Finding {
+    finds_where(testnet, node, reason, nodes, |_| true).await
+}
+
+/// Like [`finds`], for one of several such findings.
+async fn finds_where(
+    testnet: &Testnet,
+    node: &str,
+    reason: &str,
+    nodes: &[&str],
+    is_wanted: impl Fn(&Finding) -> bool,
+) -> Finding {
     let found = until(&format!("{node} finds {reason} of {nodes:?}"), async || {
         let explanation = explanation(testnet, node).await?;
         assert!(!explanation.summary.is_empty());
-        find(explanation.findings, |finding| finding.reason == reason && finding.nodes == nodes)
+        find(explanation.findings, |it| it.reason == reason && it.nodes == nodes && is_wanted(it))
     })
     .await;
     assert!(names_first(&found.text, nodes) && !found.fix.is_empty(), "{found:?}");
@@ -469,10 +480,10 @@ async fn a_locked_key_is_told_with_those_who_keep_it_locked(testnet: &mut Testne
     for node in ["n0", "n1"] {
         testnet.network.start(node).unwrap();
     }
-    // n2 hosts both groups, and the coordinator's lock is the older one.
+    // n2 hosts both groups. Their block times are estimates, so either lock may seem the older one.
     for (node, group, locked) in [("n0", GROUP, &locked), ("n2", GroupId(2), &coordinated)] {
-        let found = finds(testnet, node, "LOCKED_KEY", &["n4", "n5"]).await;
-        assert_eq!(found.group, Some(group));
+        let found =
+            finds_where(testnet, node, "LOCKED_KEY", &["n4", "n5"], |it| it.group == Some(group)).await;
         assert!(
             found.text.contains(&format!("\"{locked}\"")) && found.fix.contains("start n4 n5"),
             "{found:?}"
