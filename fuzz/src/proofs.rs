@@ -4,18 +4,19 @@ use crate::{KIB, MIB, Target, canonical, vectors};
 use serde_json::Value;
 use std::sync::LazyLock;
 use witan_ledger::{
-    EpochLink, PortableEpoch, PortableOutcome, PortableReceipt, PortableSlotProof, PortableStateProof,
+    EpochLink, EpochRecord, PortableEpoch, PortableOutcome, PortableReceipt, PortableSlotProof,
+    PortableStateProof,
 };
-use witan_light::{Checkpoint, Verifier};
-use witan_types::{Genesis, SealedBlock, SealedHeader, Wire};
+use witan_light::{Checkpoint, Retired, Verifier};
+use witan_types::{ChainId, Genesis, GroupId, Hash, SealedBlock, SealedHeader, Wire};
 
 pub(crate) const TARGET: Target =
     Target { name: "proofs", seeds, max_input: 16 * KIB, max_heap: 4 * MIB, parse };
 
-static VERIFIER: LazyLock<Verifier> = LazyLock::new(|| {
-    let genesis = documents().first().and_then(|it| it.get("genesis")).cloned().unwrap();
-    Verifier::new(&serde_json::from_value::<Genesis>(genesis).unwrap()).unwrap()
+static GENESIS: LazyLock<Genesis> = LazyLock::new(|| {
+    serde_json::from_value(documents().first().and_then(|it| it.get("genesis")).cloned().unwrap()).unwrap()
 });
+static VERIFIER: LazyLock<Verifier> = LazyLock::new(|| Verifier::new(&GENESIS).unwrap());
 
 fn documents() -> Vec<Value> {
     vectors::files("light/vectors", "json").iter().map(|text| serde_json::from_slice(text).unwrap()).collect()
@@ -35,6 +36,7 @@ fn hex_strings(value: &Value) -> Vec<Vec<u8>> {
 fn seeds() -> Vec<Vec<u8>> {
     let mut seeds: Vec<_> = documents().iter().flat_map(hex_strings).collect();
     seeds.extend(vectors::of_folder("types/vectors"));
+    seeds.extend(EpochRecord::first(&GENESIS, GroupId::ROOT).map(|record| record.encode()));
     seeds
 }
 
@@ -50,8 +52,15 @@ fn parse(input: &[u8]) -> bool {
         is_valid::<PortableOutcome, _, _>(input, |verifier, it| verifier.verify_outcome(it)),
         is_valid::<EpochLink, _, _>(input, Verifier::learn_root_epoch),
         is_valid::<PortableEpoch, _, _>(input, Verifier::learn_epoch),
+        canonical::<EpochRecord>(input).is_some_and(|record| starts_a_verifier(&record)),
     ];
     accepted.contains(&true)
+}
+
+/// The checkpoint names the record, because a fuzzer cannot compute its hash.
+fn starts_a_verifier(record: &EpochRecord) -> bool {
+    let checkpoint = Checkpoint { chain: ChainId(Hash::ZERO), epoch: record.epoch, hash: record.hash() };
+    Verifier::from_checkpoint_with(&checkpoint, record, Retired::Listed(Vec::new())).is_ok()
 }
 
 fn is_valid<T: Wire, V, E>(input: &[u8], verify: fn(&mut Verifier, &T) -> Result<V, E>) -> bool {

@@ -62,7 +62,8 @@ fn parse(input: &[u8]) -> bool {
     let (mut guard, mut signed) = (Guard::open(chain(), []).unwrap(), Vec::<&Request>::new());
     for request in requests.iter().filter(|request| guard.admit(request).is_ok()) {
         for earlier in signed.iter().filter(|earlier| earlier.key == request.key) {
-            assert_eq!(conflict(&earlier.statement.bytes, &request.statement.bytes), None);
+            let (first, second) = (&earlier.statement.bytes, &request.statement.bytes);
+            assert_eq!((conflict(first, second), conflict(second, first)), (None, None));
         }
         signed.push(request);
     }

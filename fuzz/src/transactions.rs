@@ -24,7 +24,7 @@ pub(crate) const JSON: Target = Target {
 
 const ENCODINGS: [Encoding; 3] = [Encoding::Hex, Encoding::Utf8, Encoding::Base64];
 
-/// The transactions among the vectors, and one for each op and change among them.
+/// The transactions among the vectors, and one for each op, change and check among them.
 fn samples() -> Vec<SignedTransaction> {
     let vectors = [vectors::of_folder("types/vectors"), vectors::of_list("ledger/vectors.txt")].concat();
     let mut samples: Vec<Transaction> = vectors.iter().filter_map(|it| borsh::from_slice(it).ok()).collect();
@@ -33,6 +33,8 @@ fn samples() -> Vec<SignedTransaction> {
     let ops = vectors.iter().filter_map(|it| borsh::from_slice(it).ok()).chain(changes);
     let first = samples.first().unwrap().clone();
     samples.extend(ops.map(|op| Transaction { checks: Vec::new(), ops: vec![op], ..first.clone() }));
+    let checks = vectors.iter().filter_map(|it| borsh::from_slice(it).ok());
+    samples.extend(checks.map(|check| Transaction { checks: vec![check], ..first.clone() }));
     samples.retain(|transaction| transaction.check_form().is_ok());
     samples
         .into_iter()

@@ -97,6 +97,25 @@ impl FromIterator<(GroupId, NodeId)> for Discounted {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use witan_types::{BlockId, EngineKind, Epoch};
+
+    /// Peers of different releases compare this ID.
+    #[test]
+    fn a_recovery_has_a_known_id() {
+        let (group, epoch, engine) = (GroupId(1), Epoch(2), EngineKind::Pbft);
+        let recovery = Recovery {
+            group,
+            epoch,
+            engine,
+            height: 3,
+            block_id: BlockId(Hash([4; 32])),
+            members: Vec::new(),
+        };
+        assert_eq!(
+            Fork::of(&recovery, 5).id.to_string(),
+            "0x7b766b32d659294b45a9c45f49892c0501663a63bbc8e1d1e9a9a65b6d40fd0e"
+        );
+    }
 
     #[test]
     fn a_branch_leaves_a_chain_at_the_first_recovery_that_they_do_not_share() {

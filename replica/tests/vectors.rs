@@ -5,22 +5,28 @@
 //! WITAN_WRITE_VECTORS=1 cargo test -p witan-replica --test vectors
 //! ```
 
+#![cfg(test)]
+
 #[path = "../../types/tests/append_only/mod.rs"]
 mod append_only;
 
 use append_only::Layout;
-use std::fmt::Write as _;
+use std::fmt::{Debug, Write as _};
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
-use witan_ledger::configuration::{Certificate, SignedRecovery};
+use witan_ledger::configuration::{Certificate, ImposedEpoch, RecoveryRecord, SignedRecovery};
+use witan_ledger::snapshot::{Head, Part, PartId, RootLink, StateChunk, Subtree};
+use witan_ledger::{EpochLink, EpochRecord};
 use witan_replica::Message;
-use witan_replica::message::{GroupMark, Heartbeat};
+use witan_replica::host::state_sync::{Holding, SyncRequest, SyncResponse};
+use witan_replica::message::{BatchContents, GroupMark, Heartbeat};
+use witan_types::codec::encode;
 use witan_types::merkle_list::ListProof;
 use witan_types::{
-    Account, Block, ChainId, Contents, EngineKind, Envelope, Epoch, GroupId, Hash, Header, Key, Op, Outcome,
-    Payload, QuorumSignatures, Recovery, Seal, SealShare, SealedBlock, SealedHeader, SecretKey,
-    SignedTransaction, Transaction, ValidatorIndex, Wire,
+    Account, BatchName, Block, ChainId, Contents, EngineKind, Envelope, Epoch, GroupId, Hash, Header,
+    HeldBatch, Key, Op, Outcome, Payload, QuorumSignatures, Recovery, Seal, SealShare, SealedBlock,
+    SealedHeader, SecretKey, SignedTransaction, Transaction, ValidatorIndex, Wire,
 };
 
 fn key() -> SecretKey {
@@ -110,15 +116,88 @@ fn messages() -> Vec<(&'static str, Message)> {
     ]
 }
 
-#[test]
-fn message_encodings_match_the_vectors() {
+fn batch_and_recovery_messages() -> Vec<(&'static str, Message)> {
+    let name = BatchName { digest: Hash([8; 32]), transactions: 1, bytes: 200, until_ms: 1_700_000_060_000 };
+    // A branch's fields are private. These are its latest recoveries, omitted count, forks and abandonment.
+    let branch = (vec![(GroupId(2), Hash([8; 32]))], 3_u64, vec![(Hash([9; 32]), 4_u32, 5_u64)], true);
+    vec![
+        ("batch", Message::Batch(vec![transaction().into()])),
+        ("batch-held", Message::BatchHeld { name, by: ValidatorIndex(1), signature: share().signature }),
+        ("batch-ready", Message::BatchReady(HeldBatch { name, held_by: seal().signatures })),
+        ("batches-request", Message::BatchesRequest(vec![name.digest])),
+        ("batches", Message::Batches(vec![BatchContents(vec![transaction().into()])])),
+        ("recovery", Message::Recovery(Box::new(recovery().certificate))),
+        ("branch", Message::Branch(borsh::from_slice(&encode(&branch)).unwrap())),
+    ]
+}
+
+fn sync_requests() -> Vec<(&'static str, SyncRequest)> {
+    let group = GroupId(1);
+    vec![
+        ("sync-ask-holdings", SyncRequest::Holdings),
+        ("sync-ask-prepare", SyncRequest::Prepare { group, heights: (5, 9) }),
+        ("sync-ask-head", SyncRequest::Part(group, 5, PartId::Head)),
+        ("sync-ask-state", SyncRequest::Part(group, 5, PartId::State(7))),
+        ("sync-ask-history", SyncRequest::Part(group, 5, PartId::History(4))),
+        ("sync-ask-retain", SyncRequest::Retain(group, 5)),
+        ("sync-ask-links", SyncRequest::Links(5, Epoch(3))),
+    ]
+}
+
+/// Snapshot files hold these too.
+fn links() -> Vec<RootLink> {
+    let last = SealedHeader { header: block().header, seal: seal() };
+    let (group, epoch, engine) = (GroupId::ROOT, Epoch(2), EngineKind::Pbft);
+    let next = EpochRecord { group, epoch, engine, members: Vec::new(), closed: None };
+    let record = RecoveryRecord { certificate: recovery().certificate, protocol: 6, proof: None };
+    vec![
+        RootLink::Closed(Box::new(EpochLink { closing: last.clone(), record: next })),
+        RootLink::Recovered(Box::new((last.clone(), record.clone()))),
+        RootLink::Generation(Box::new((last, ImposedEpoch { record, generation: 9 }))),
+    ]
+}
+
+fn sync_responses() -> Vec<(&'static str, SyncResponse)> {
+    let header = Header { group: GroupId::ROOT, epoch: Epoch(66), ..block().header };
+    let head = Head {
+        block: SealedBlock { block: Block { header, ..block() }, seal: seal() },
+        keys: 3,
+        links: links(),
+    };
+    let siblings = vec![Hash([8; 32])];
+    let chunk = StateChunk { subtree: Subtree::RESERVED, markers: Vec::new(), siblings, entries: Vec::new() };
+    vec![
+        ("sync-holdings", SyncResponse::Holdings(vec![Holding { group: GroupId(1), floor: 2, sealed: 5 }])),
+        ("sync-preparing", SyncResponse::Preparing(5)),
+        ("sync-ready", SyncResponse::Ready(5)),
+        ("sync-head", SyncResponse::Part(Part::Head(Box::new(head)))),
+        ("sync-state", SyncResponse::Part(Part::State(chunk))),
+        ("sync-unavailable", SyncResponse::Unavailable),
+        ("sync-busy", SyncResponse::Busy),
+        ("sync-links", SyncResponse::Links(links())),
+    ]
+}
+
+fn lines<T: Wire + PartialEq + Debug>(cases: Vec<(&str, T)>) -> String {
     let mut text = String::new();
-    for (name, message) in messages() {
+    for (name, message) in cases {
         let bytes = message.encode();
-        assert_eq!(Message::decode(&bytes).as_ref(), Ok(&message));
+        assert_eq!(T::decode(&bytes).as_ref(), Ok(&message));
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         writeln!(text, "{name} {digits}").unwrap();
     }
+    text
+}
+
+#[test]
+fn message_encodings_match_the_vectors() {
+    let text = [
+        lines(messages()),
+        lines(batch_and_recovery_messages()),
+        lines(sync_requests()),
+        lines(sync_responses()),
+    ]
+    .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
     append_only::check(&path, &text, Layout::CasePerLine);
 }

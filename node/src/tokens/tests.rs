@@ -39,6 +39,17 @@ fn a_file_keeps_any_prefix_and_no_secret() {
 }
 
 #[test]
+fn a_stored_file_keeps_granting_its_secret() {
+    let (_folder, home) = home();
+    let hash = "0x4ca3c99929ee0db2c6c145a866ad3f27d58cfe3a169fcf824a77a5fac50fbf05";
+    let token = r#""name": "shop", "scopes": ["read", "submit"], "prefixes": ["shop/"], "encoding": "utf8""#;
+    write(&home.tokens_path(), &format!(r#"{{"tokens": [{{"hash": "{hash}", {token}}}]}}"#));
+    let grants: Vec<_> = TokenList::read(&home).unwrap().unwrap().grants().collect();
+    let grant = Grant::new([Scope::Read, Scope::Submit], Some(vec![b"shop/".to_vec()]));
+    assert_eq!(grants, [(Token::parse(SECRET).unwrap().digest(), grant)]);
+}
+
+#[test]
 fn a_slip_in_the_file_is_an_error_and_never_a_wider_grant() {
     let (_folder, home) = home();
     let entry = serde_json::to_string(&list(b"a/").tokens()[0]).unwrap();
