@@ -29,7 +29,16 @@ fn a_node_that_exited_on_a_conflicting_seal_is_a_safety_failure_until_it_runs_ag
         writeln!(log, "the quorum sealed Outcome {{ .. }}, this node executed Outcome {{ .. }}").unwrap();
         let said = testnet.run(&["testnet", "check", "--no-write"]).await;
         assert!(said.code == Some(4) && said.stdout.contains("n3 has exited: the quorum sealed"), "{said:?}");
+        writeln!(log, "2 validators signed a different result for block 5").unwrap();
+        let said = testnet.run(&["testnet", "check", "--no-write"]).await;
+        assert!(said.code == Some(4) && said.stdout.contains("n3 has exited: 2 validators"), "{said:?}");
 
+        // At this level, the log does not show the restart.
+        let home = testnet.network.node("n3").unwrap().home.clone();
+        testnet
+            .run(&["config", "set", "--json", "--home", home.to_str().unwrap(), "log.level=error"])
+            .await
+            .json();
         testnet.network.start("n3").unwrap();
         testnet.ready("n3").await;
         let said = testnet.run(&["testnet", "check", "--no-write"]).await;

@@ -2,7 +2,7 @@
 //!
 //! Each validator signs the result of a block that it executed and sends this share to the others. A quorum of
 //! shares on the same result forms the seal. Shares are retransmitted while sealing stalls, and a peer that has the
-//! seal responds with it.
+//! seal responds with it. `witan testnet check` recognizes the panics of a diverged node by their text.
 
 use crate::context::{Context, Step};
 use crate::event::{Class, Recipient};

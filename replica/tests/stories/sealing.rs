@@ -124,7 +124,7 @@ fn one_byzantine_member_stops_neither_sealing_nor_the_node() {
 }
 
 #[test]
-#[should_panic(expected = "the quorum sealed")]
+#[should_panic(expected = "the quorum sealed Outcome")]
 fn a_node_stops_if_its_result_differs_from_the_seal() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { .. } | Message::Seals(_));
@@ -134,7 +134,7 @@ fn a_node_stops_if_its_result_differs_from_the_seal() {
 }
 
 #[test]
-#[should_panic(expected = "this node's execution diverged")]
+#[should_panic(expected = "validators signed a different result")]
 fn a_node_stops_as_soon_as_an_honest_validator_must_have_another_result() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { .. } | Message::Seals(_));

@@ -8,12 +8,13 @@ use witan_testnet::local::Network;
 
 /// Enough for the panic's message and its backtrace.
 const TAIL_BYTES: u64 = 64 * 1024;
-/// The starts of the replica's messages.
-const CONFLICTS: [&str; 2] = ["the quorum sealed Outcome", "a member sealed Outcome"];
+/// Parts of the panic messages in `replica/src/commit/sealing.rs`.
+const CONFLICTS: [&str; 3] =
+    ["the quorum sealed Outcome", "a member sealed Outcome", "validators signed a different result"];
 
 /// Adds these nodes to the finding on agreement.
 pub(super) fn add_to(agreement: &mut Finding, network: &Network) {
-    for node in network.node_names() {
+    for node in network.node_names().into_iter().filter(|node| !network.is_running(node)) {
         let log = network.log_path(&node).ok().and_then(|path| tail(&path).ok()).unwrap_or_default();
         if let Some(message) = conflict(&log) {
             agreement.verdict = Verdict::Broken;
@@ -34,5 +35,5 @@ fn tail(path: &Path) -> std::io::Result<String> {
 fn conflict(log: &str) -> Option<&str> {
     let is_start = |line: &str| line.contains(": started node=") || line.contains(r#""message":"started""#);
     let mut lines = log.lines().rev().take_while(|line| !is_start(line));
-    lines.find(|line| CONFLICTS.iter().any(|start| line.starts_with(start)))
+    lines.find(|line| CONFLICTS.iter().any(|part| line.contains(part)))
 }
