@@ -1,7 +1,7 @@
 //! The network under test: five validators in different shards, and a follower. All prune and serve TLS, and two have
 //! remote signers.
 
-use crate::{Fallible, certificates};
+use crate::{Fallible, certificates, usage};
 use futures::future::join_all;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -172,6 +172,9 @@ impl Cluster {
             "storage.keep_blocks=1"
         };
         self.witan(&format!("config set --home {name} {tls} {history}")).await?;
+        if name == usage::MEASURED_NODE {
+            self.witan(&format!("config set --home {name} {}", usage::SETTINGS)).await?;
+        }
         self.start(name).await
     }
 

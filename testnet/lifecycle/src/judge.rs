@@ -40,7 +40,7 @@ pub(crate) fn verdicts(events: &[Event]) -> BTreeMap<&'static str, Vec<String>> 
     let mut aborts: Vec<String> = events.iter().filter_map(abort).collect();
     let mut verdicts = BTreeMap::from([("coverage", coverage::gaps(events))]);
     verdicts.insert("recoveries", recoveries::judge(events));
-    if !growth::peaks(events).is_empty() {
+    if !growth::levels(events).is_empty() {
         verdicts.insert("growth", growth::judge(events));
     }
     verdicts.insert("polls", tallies::fallbacks(events));

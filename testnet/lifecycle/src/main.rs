@@ -59,8 +59,8 @@ fn report(events: &[history::Event]) -> Fallible {
     for (what, count) in judge::coverage::counts(events) {
         println!("{count:>8}  {what}");
     }
-    for (what, [first, second, last]) in judge::growth::peaks(events) {
-        println!("peak {what} of {}: {first}, {second}, {last}", usage::MEASURED_NODE);
+    for (what, [first, second, last]) in judge::growth::levels(events) {
+        println!("{what} of {}: {first}, {second}, {last}", usage::MEASURED_NODE);
     }
     let verdicts = judge::verdicts(events);
     for (name, violations) in &verdicts {

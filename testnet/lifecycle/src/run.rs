@@ -150,11 +150,16 @@ impl Run<'_> {
             operator.act(Some(*action)).await?;
         }
         let duration = options.duration;
+        let mut next_compaction = duration / 2;
         while history.elapsed() < duration
             || (history.elapsed() < duration + MAX_OVERTIME
                 && !history.inspect(judge::coverage::gaps).is_empty())
         {
             self.is_measuring.set(duration >= usage::MIN_DURATION && history.elapsed() > duration / 2);
+            if self.is_measuring.get() && history.elapsed() > next_compaction {
+                usage::compact(self).await?;
+                next_compaction = history.elapsed().max(next_compaction + duration / 2 / usage::COMPACTIONS);
+            }
             operator.act(None).await?;
         }
         Ok(())

@@ -10,8 +10,12 @@ use std::time::Duration;
 
 /// The measured node. It is a validator that hosts every shard.
 pub(crate) const MEASURED_NODE: &str = FULL_NODES[0];
-/// A shorter run is over before caches and RocksDB's buffers have filled.
+/// The default block cache would take hours to fill at this load.
+pub(crate) const SETTINGS: &str = "storage.cache_bytes=1048576";
+/// A shorter run is over before the other caches have filled.
 pub(crate) const MIN_DURATION: Duration = Duration::from_secs(30 * 60);
+/// The compactions in the measured half of a run: two for each third of it.
+pub(crate) const COMPACTIONS: u32 = 6;
 const INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -31,6 +35,14 @@ pub(crate) async fn record(run: &Run<'_>) -> Fallible {
             run.history.record(Event::Usage(measure(run.cluster)?))?;
         }
     }
+}
+
+/// Compacts the node's databases, and records its usage. At this load, RocksDB's own cycle of flushes and compactions is
+/// longer than the run, so its rising part would look like a leak.
+pub(crate) async fn compact(run: &Run<'_>) -> Fallible {
+    // So many blocks leave all deletion to the node's own retention.
+    run.cluster.witan(&format!("db prune --home {MEASURED_NODE} --keep-blocks {}", u32::MAX)).await?;
+    run.history.record(Event::Usage(measure(run.cluster)?))
 }
 
 fn measure(cluster: &Cluster) -> Fallible<Usage> {
