@@ -258,9 +258,14 @@ impl Pruner {
     ) -> Result<Vec<PrunedGroup>, StorageError> {
         let mut room = self.storage.ledger_db().room(self.min_free_bytes)?;
         let prune_group = |group| {
-            let store = self.storage.ledger(group);
+            let (store, directory) = (self.storage.ledger(group), self.directory.get());
+            let retention = if directory.retired().any(|it| it == group) {
+                retention.for_retired(&store, &self.storage.ledger(GroupId::ROOT))
+            } else {
+                retention
+            };
             let (before, plan) =
-                (store.floor(), retention.plan(&store, &self.directory.get(), group, self.tx_lifetime_ms));
+                (store.floor(), retention.plan(&store, &directory, group, self.tx_lifetime_ms));
             let target = (self.limit)(group, plan.floor, is_requested);
             // This deletes nothing, but gives the stored floor to the compaction filters.
             let mut floor = store.prune_step(0, &plan.pinned)?;

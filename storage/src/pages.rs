@@ -3,6 +3,7 @@
 //! The tree only queues writes and read-ahead, which a background thread performs. A page is never overwritten while the
 //! tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
 
+mod descriptor;
 mod index;
 #[cfg(test)]
 mod tests;
@@ -10,6 +11,7 @@ mod tests;
 use crate::error::StorageError;
 use crate::extents::Extents;
 use crate::options::FailureHandler;
+use descriptor::Descriptor;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -37,7 +39,8 @@ const MAX_JOBS: usize = 64;
 /// A page's ID is its offset and its checksum, which also detects a write that the disk lost.
 pub(crate) struct PageFile {
     shared: Arc<Shared>,
-    worker: Option<(SyncSender<Job>, JoinHandle<()>)>,
+    /// Present while the file is active.
+    worker: Mutex<Option<(SyncSender<Job>, JoinHandle<()>)>>,
     index_path: PathBuf,
     /// The durable checkpoint, which holds one reference to each of its pages.
     saved: Mutex<Option<TreeCheckpoint>>,
@@ -47,8 +50,7 @@ pub(crate) struct PageFile {
 }
 
 struct Shared {
-    file: File,
-    path: PathBuf,
+    descriptor: Descriptor,
     state: Mutex<State>,
     /// Held while queued pages are written, so that a late duplicate write cannot hit a reused extent.
     writing: Mutex<()>,
@@ -87,12 +89,13 @@ pub(crate) fn paths(ledger_dir: &Path, group: GroupId) -> [PathBuf; 2] {
 
 impl fmt::Debug for PageFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "pages in {}", self.shared.path.display())
+        write!(f, "pages in {}", self.shared.descriptor.path.display())
     }
 }
 
 impl PageFile {
-    /// Opens or creates a group's page file. A damaged checkpoint is ignored, because the tree can be rebuilt.
+    /// Opens or creates a group's page file, and leaves it suspended. A damaged checkpoint is ignored, because the tree can
+    /// be rebuilt.
     pub(crate) fn open(
         ledger_dir: &Path,
         group: GroupId,
@@ -117,18 +120,38 @@ impl PageFile {
         let pages = saved.iter().flat_map(TreeCheckpoint::pages);
         let extents = Extents::with(pages.map(|(PageId([offset, _]), bytes)| (offset, units(bytes))));
         let state = Mutex::new(State { extents, ..State::default() });
-        let shared = Arc::new(Shared { file, path: path.clone(), state, writing: Mutex::default() });
-        let ((jobs, queue), worker) = (sync_channel(MAX_JOBS), Arc::clone(&shared));
-        let run = move || queue.into_iter().for_each(|job| worker.perform(job));
-        let thread = thread::Builder::new().name("tree-pages".into()).spawn(run).map_err(failed)?;
         Ok(PageFile {
-            shared,
-            worker: Some((jobs, thread)),
+            shared: Arc::new(Shared { descriptor: Descriptor::new(path), state, writing: Mutex::default() }),
+            worker: Mutex::default(),
             index_path,
             saved: Mutex::new(saved),
             uncertain: Mutex::default(),
             on_failure,
         })
+    }
+
+    /// Keeps a descriptor open and runs the background thread.
+    pub(crate) fn activate(&self) -> Result<(), StorageError> {
+        let mut worker = lock(&self.worker);
+        if worker.is_none() {
+            let failed = |error: io::Error| self.shared.error(&error);
+            self.shared.descriptor.keep().map_err(failed)?;
+            let ((jobs, queue), shared) = (sync_channel(MAX_JOBS), Arc::clone(&self.shared));
+            let run = move || queue.into_iter().for_each(|job| shared.perform(job));
+            *worker =
+                Some((jobs, thread::Builder::new().name("tree-pages".into()).spawn(run).map_err(failed)?));
+        }
+        Ok(())
+    }
+
+    /// Ends the thread and closes the descriptor. Every operation still works, but opens the file itself.
+    pub(crate) fn suspend(&self) {
+        let mut worker = lock(&self.worker);
+        if let Some((jobs, thread)) = worker.take() {
+            drop(jobs);
+            thread.join().ok();
+        }
+        self.shared.descriptor.close();
     }
 
     /// The height of the durable checkpoint.
@@ -145,7 +168,7 @@ impl PageFile {
     /// Makes every page that was put durable.
     pub(crate) fn sync(&self) -> Result<(), StorageError> {
         self.shared.write_queued()?;
-        self.shared.file.sync_data().map_err(|error| self.shared.error(&error))
+        self.shared.file()?.sync_data().map_err(|error| self.shared.error(&error))
     }
 
     /// Atomically replaces the durable checkpoint with one whose pages are synced.
@@ -172,14 +195,17 @@ impl PageFile {
         previous.iter().chain(&uncertain).for_each(|old| self.for_each_extent(old, Extents::release));
         let _writing = lock(&self.shared.writing);
         let end = byte_offset(lock(&self.shared.state).extents.end());
-        self.shared.file.set_len(end).map_err(|error| self.shared.error(&error))
+        self.shared.file()?.set_len(end).map_err(|error| self.shared.error(&error))
     }
 
     /// Reads every page of the durable checkpoint, and fails at the first damaged one.
     pub(crate) fn verify(&self) -> Result<(), StorageError> {
+        let file = self.shared.file()?;
         // Holding references lets a new checkpoint be committed meanwhile.
         let Some(checkpoint) = self.checkpoint() else { return Ok(()) };
-        let result = checkpoint.pages().try_for_each(|(id, bytes)| self.shared.read(id, &mut vec![0; bytes]));
+        let result = checkpoint
+            .pages()
+            .try_for_each(|(id, bytes)| self.shared.read_from(&file, id, &mut vec![0; bytes]));
         self.for_each_extent(&checkpoint, Extents::release);
         result
     }
@@ -192,7 +218,7 @@ impl PageFile {
     }
 
     fn queue(&self, job: Job) {
-        self.worker.as_ref().map(|(jobs, _)| jobs.try_send(job));
+        lock(&self.worker).as_ref().map(|(jobs, _)| jobs.try_send(job));
     }
 
     fn fail(&self, error: StorageError) -> ! {
@@ -203,11 +229,8 @@ impl PageFile {
 
 impl Drop for PageFile {
     fn drop(&mut self) {
-        if let Some((jobs, thread)) = self.worker.take() {
-            drop(jobs);
-            // A write must not outlive the lock on the directory.
-            thread.join().ok();
-        }
+        // A write must not outlive the lock on the directory.
+        self.suspend();
     }
 }
 
@@ -222,9 +245,9 @@ impl Shared {
 
     fn write_queued(&self) -> Result<(), StorageError> {
         let _writing = lock(&self.writing);
-        let pages = lock(&self.state).unwritten.clone();
+        let (file, pages) = (self.file()?, lock(&self.state).unwritten.clone());
         for (offset, page) in pages {
-            self.file.write_all_at(&page, byte_offset(offset)).map_err(|error| self.error(&error))?;
+            file.write_all_at(&page, byte_offset(offset)).map_err(|error| self.error(&error))?;
             let mut state = lock(&self.state);
             state.unwritten.remove(&offset);
             state.extents.release(offset);
@@ -253,20 +276,29 @@ impl Shared {
         }
     }
 
-    fn read(&self, PageId([offset, checksum]): PageId, page: &mut [u8]) -> Result<(), StorageError> {
-        self.file.read_exact_at(page, byte_offset(offset)).map_err(|error| self.error(&error))?;
+    fn file(&self) -> Result<Arc<File>, StorageError> {
+        self.descriptor.get().map_err(|error| self.error(&error))
+    }
+
+    fn read(&self, id: PageId, page: &mut [u8]) -> Result<(), StorageError> {
+        self.read_from(&*self.file()?, id, page)
+    }
+
+    fn read_from(&self, file: &File, id: PageId, page: &mut [u8]) -> Result<(), StorageError> {
+        let PageId([offset, checksum]) = id;
+        file.read_exact_at(page, byte_offset(offset)).map_err(|error| self.error(&error))?;
         if crc32fast::hash(page) == checksum {
             return Ok(());
         }
         Err(StorageError::Corrupt {
-            path: self.path.clone(),
+            path: self.descriptor.path.clone(),
             reason: "a page of the state tree differs from what was written".into(),
             next_step: "check the disk, delete data/ledger/trees and start again: the tree is rebuilt from the state",
         })
     }
 
     fn error(&self, error: &io::Error) -> StorageError {
-        StorageError::from_io(error, &self.path)
+        StorageError::from_io(error, &self.descriptor.path)
     }
 }
 

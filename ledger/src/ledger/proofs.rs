@@ -139,6 +139,12 @@ impl ProofWindow {
         Some(self.read().oldest())
     }
 
+    /// Frees the undo records that only proofs below `height` need.
+    pub fn forget_below(&self, height: Height) {
+        let mut kept = self.kept.write().unwrap_or_else(PoisonError::into_inner);
+        while kept.oldest() < height && kept.undone.pop_front().is_some() {}
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, Kept> {
         self.kept.read().unwrap_or_else(PoisonError::into_inner)
     }

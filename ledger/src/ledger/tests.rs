@@ -223,6 +223,11 @@ fn proofs_hold_against_the_root_of_their_height_for_the_whole_window() {
         let (root, proof) = (ledger.outcome(height).unwrap().state_root, proofs.prove(height, &key).unwrap());
         assert!(proof.verify(&root, &key, Some(entry.hash())), "height {height}");
     }
+    let kept = proofs.prove(tip - 1, &key);
+    proofs.forget_below(tip - 1);
+    assert_eq!((proofs.oldest(), proofs.prove(tip - 1, &key)), (Some(tip - 1), kept));
+    proofs.forget_below(tip + 1);
+    assert_eq!(proofs.oldest(), Some(tip));
 }
 
 #[test]

@@ -67,6 +67,7 @@ impl Tree {
                 entries.push(PageEntry { depth: narrow(depth), leaves: narrow(leaves), hash, id });
                 pages.extend(page);
             });
+            entries.shrink_to_fit();
             slots.push(entries);
             after_slot()?;
         }

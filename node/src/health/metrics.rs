@@ -3,13 +3,16 @@
 //! The metric names are listed in docs/monitoring.md.
 
 mod help;
+mod intervals;
 
 use crate::error::NodeError;
+use intervals::Intervals;
 use metrics::{counter, gauge, histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use witan_ledger::TransactionOutcome;
 use witan_p2p::Counters;
@@ -27,6 +30,9 @@ const BUCKETS: [f64; 14] =
 /// The gauges that only a group's members have.
 const ENGINE_GAUGES: [&str; 2] = ["witan_view", "witan_consecutive_timeouts"];
 
+/// Set together with the global recorder.
+static INTERVALS: OnceLock<Intervals> = OnceLock::new();
+
 /// Installs the metrics recorder and serves it, with the health probes, at `address`.
 ///
 /// # Errors
@@ -42,14 +48,15 @@ pub(crate) async fn serve(
         .map_err(|error| refused(&error))?;
     help::describe();
     gauge!("witan_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
-    let shown = figures.clone();
-    start_metrics_with_probes(address, move || shown.render(), health)
+    let (shown, intervals) = (figures.clone(), INTERVALS.get_or_init(Intervals::default));
+    start_metrics_with_probes(address, move || shown.render() + &intervals.render(), health)
         .await
         .map_err(|error| refused(&error))?;
     tokio::spawn(async move {
         loop {
             tokio::time::sleep(UPKEEP_INTERVAL).await;
             figures.run_upkeep();
+            intervals.run_upkeep();
         }
     });
     Ok(())
@@ -84,10 +91,12 @@ impl Meter {
                 counter!("witan_transactions_applied_total", "group" => group.clone()).increment(applied);
                 counter!("witan_transactions_failed_total", "group" => group.clone()).increment(failed);
                 counter!("witan_transactions_aborted_total", "group" => group.clone()).increment(aborted);
-                histogram!("witan_commit_duration_seconds", "group" => group.clone()).record(age(header));
+                histogram!("witan_commit_duration_seconds", "group" => group).record(age(header));
                 let now = Instant::now();
-                if let Some(last) = self.last_block.insert(header.group, now) {
-                    histogram!("witan_block_interval_seconds", "group" => group).record(now - last);
+                if let Some((last, intervals)) =
+                    self.last_block.insert(header.group, now).zip(INTERVALS.get())
+                {
+                    intervals.record(header.group, now - last);
                 }
                 tracing::info!(
                     group = header.group.0,
@@ -210,6 +219,7 @@ pub(crate) fn retired(group: GroupId) {
     end_series(group, &names);
     end_series(group, &ENGINE_GAUGES);
     state_sync(group, None);
+    INTERVALS.get().inspect(|intervals| intervals.remove(group));
 }
 
 /// The exporter cannot remove a series, and its last value could keep an alert firing.

@@ -26,6 +26,8 @@ pub(crate) enum GroupTask {
     Rewind(GroupId, Height),
     /// Reopens a shard with an empty ledger.
     Discard(GroupId),
+    /// Releases the resources that only a running shard needs.
+    Suspend(GroupId),
 }
 
 /// The view of the membership that message verification uses.
@@ -136,6 +138,7 @@ impl Adopter {
         self.claimed.remove(&group);
         self.topology.hosted.update(|hosted| hosted.retain(|it| serves_history || *it != group));
         self.senders.verifiers.update(|verifiers| drop(verifiers.remove(&group)));
+        self.run(GroupTask::Suspend(group));
     }
 
     /// Makes a group visible to clients and peers, once its replica has published a status.

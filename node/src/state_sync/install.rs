@@ -77,8 +77,19 @@ impl Installer {
                     server.forget(group);
                     self.discard(group)
                 }),
+                GroupTask::Suspend(group) => {
+                    self.suspend(group);
+                    continue;
+                }
             };
         }
+    }
+
+    /// A retired shard has no keys, and its records are proved at the last sealed height.
+    fn suspend(&self, group: GroupId) {
+        let store = self.storage.ledger(group);
+        self.shared.view(group).inspect(|view| view.proofs.forget_below(store.sealed_tip()));
+        store.suspend_tree();
     }
 
     /// Drops the blocks above `height`, unless a snapshot has replaced the ledger since.

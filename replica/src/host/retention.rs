@@ -43,6 +43,14 @@ impl Retention {
         self.age.is_none() && self.blocks.is_some_and(|blocks| count > blocks)
     }
 
+    /// The limits for a retired shard. Its own time has stopped, so its blocks age by the root group's.
+    #[must_use]
+    pub fn for_retired(&self, shard: &dyn Store, root: &dyn Store) -> Retention {
+        let time_ms = |store: &dyn Store| store.block_header(store.sealed_tip()).map_or(0, |it| it.time_ms);
+        let elapsed = Duration::from_millis(time_ms(root).saturating_sub(time_ms(shard)));
+        Retention { age: self.age.map(|age| age.saturating_sub(elapsed)), ..*self }
+    }
+
     /// Plans the pruning of a group's ledger. Whatever the limits, the plan keeps:
     ///
     /// - the latest sealed block and all above it;

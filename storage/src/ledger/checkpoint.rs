@@ -12,6 +12,18 @@ impl LedgerStore {
         self.trees.pages(self.instance.dir(), self.group)
     }
 
+    /// The page file, ready for a tree that changes.
+    pub(super) fn active_pages(&self) -> Result<Arc<PageFile>, StorageError> {
+        let pages = self.pages()?;
+        pages.activate()?;
+        Ok(pages)
+    }
+
+    /// Releases the descriptor and the thread of the tree's page file until the group is opened again. The tree stays usable.
+    pub fn suspend_tree(&self) {
+        self.or_report(self.pages().map(|pages| pages.suspend()));
+    }
+
     /// The height of the tree checkpoint, if a restart can use it: the changes of all later blocks must be kept.
     pub fn checkpoint_height(&self) -> Option<Height> {
         let saved = self.or_report(self.pages().map(|pages| pages.saved_height()));
@@ -54,7 +66,7 @@ impl LedgerStore {
     /// # Errors
     /// If the page file cannot be opened.
     pub fn tree_builder(&self, empty: Tree) -> Result<TreeBuilder, StorageError> {
-        let pages = self.pages()?;
+        let pages = self.active_pages()?;
         let paging = Paging { store: Arc::clone(&pages) as _, resident_keys: 0 };
         Ok(TreeBuilder { tree: Some(empty.paged(Some(paging))), pages })
     }

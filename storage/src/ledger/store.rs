@@ -139,6 +139,6 @@ impl Store for LedgerStore {
     }
 
     fn paging(&self) -> Option<Paging> {
-        self.or_report(self.pages().map(|pages| Some(self.trees.paging(pages))))
+        self.or_report(self.active_pages().map(|pages| Some(self.trees.paging(pages))))
     }
 }

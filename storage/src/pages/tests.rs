@@ -28,13 +28,25 @@ fn a_freed_extent_is_reused_and_its_neighbours_stay() {
 }
 
 #[test]
+fn pages_survive_suspension_and_activation() {
+    let dir = tempfile::tempdir().unwrap();
+    let (pages, mut ids) = (open(dir.path()), Vec::new());
+    for change in [PageFile::suspend, |pages: &PageFile| pages.activate().unwrap()].repeat(2) {
+        ids.extend((0..100).map(|byte| (pages.put(&[byte; 300]), byte)));
+        change(&pages);
+        pages.sync().unwrap();
+        assert!(ids.iter().all(|(id, byte)| read(&pages, *id) == [*byte; 300]));
+    }
+}
+
+#[test]
 fn a_prefetched_page_is_not_read_from_the_file_again() {
     let dir = tempfile::tempdir().unwrap();
     let pages = open(dir.path());
     let id = pages.put(&[1; 300]);
     pages.sync().unwrap();
     pages.shared.perform(Job::Read(vec![(id, 300)]));
-    pages.shared.file.set_len(0).unwrap();
+    pages.shared.file().unwrap().set_len(0).unwrap();
     assert_eq!(read(&pages, id), [1; 300]);
 }
 
@@ -45,6 +57,6 @@ fn a_damaged_page_is_never_returned() {
     let pages = open(dir.path());
     let id = pages.put(&[1; 300]);
     pages.sync().unwrap();
-    pages.shared.file.write_all_at(&[0], 99).unwrap();
+    pages.shared.file().unwrap().write_all_at(&[0], 99).unwrap();
     read(&pages, id);
 }

@@ -185,6 +185,7 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
             require(moves.shards.first().is_some_and(|it| it.stage == ShardState::Retired), moves)
         })
         .await;
+        closes_the_pages_of_shard_1(testnet).await;
         json(testnet, "testnet stop n0").await;
         let home = testnet.network.node("n0").unwrap().home.clone();
         run(&["db", "verify", "--home", text(&home), "--json"]).await.json();
@@ -195,6 +196,7 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         let values: Vec<&Value> =
             history["items"].as_array().unwrap().iter().map(|item| &item["value"]).collect();
         assert_eq!(values, ["new", "old"]);
+        closes_the_pages_of_shard_1(testnet).await;
         for node in ["n0", "n4"] {
             assert_eq!(testnet.client(node).transaction(first.tx_id).await.unwrap().height, first.height);
         }
@@ -219,6 +221,18 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         let refused = testnet.run(&["shard", "move", "--slots", "0", "--to", "1"]).await;
         assert!(refused.stderr.contains("shard 1 was drained"), "{refused:?}");
     });
+}
+
+async fn closes_the_pages_of_shard_1(testnet: &mut Testnet) {
+    testnet.network.refresh().unwrap();
+    until("n0 has only the page files of the running groups open", async || {
+        let descriptors =
+            std::fs::read_dir(format!("/proc/{}/fd", testnet.network.pid("n0").unwrap())).unwrap();
+        let open: Vec<_> = descriptors.flatten().filter_map(|it| it.path().read_link().ok()).collect();
+        let has = |name| open.iter().any(|path| path.ends_with(name));
+        require(has("group-2.pages") && !has("group-1.pages"), &open)
+    })
+    .await;
 }
 
 /// Two shards, each with one of two validators.

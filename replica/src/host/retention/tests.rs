@@ -65,6 +65,19 @@ fn a_block_is_kept_if_either_limit_covers_it() {
 }
 
 #[test]
+fn a_retired_shard_ages_with_the_root_group() {
+    let genesis = genesis(4);
+    let shard = chain(&genesis, 1_000);
+    let floor = |blocks, root_interval_ms| {
+        let retention = Retention::new(blocks, Some(Duration::from_secs(120)));
+        let aged = retention.for_retired(&shard, &chain(&genesis, root_interval_ms));
+        aged.plan(&shard, &Directory::first(&genesis), GROUP, LIFETIME_MS).floor
+    };
+    assert_eq!([500, 1_100, 2_000].map(|ms| floor(None, ms)), [170, 199, 291 - PROOF_WINDOW as u64]);
+    assert_eq!(floor(Some(100), 2_000), 191);
+}
+
+#[test]
 fn the_proof_window_and_the_recent_proposers_are_kept() {
     let floor =
         |validators| plan(&genesis(validators), &chain(&genesis(validators), 1_000), Some(1), None).floor;
