@@ -60,11 +60,11 @@ impl Background {
             (mode, config.retention()),
             0,
         );
-        let opener = Arc::clone(&installer);
+        let (opener, trees) = (Arc::clone(&installer), Arc::clone(&checkpoints));
         let opener = || {
             std::thread::Builder::new()
                 .name("group-tasks".into())
-                .spawn(move || opener.serve(&tasks, &exports))
+                .spawn(move || opener.serve(&tasks, &exports, &trees))
         };
         let client = Client::new(sync, installer, network.clone(), shared, inboxes.responses.clone());
         let spawn = || Ok((pruner.start()?, [client.start(responses)?, checkpoints.start()?, opener()?]));

@@ -63,6 +63,15 @@ impl Checkpoints {
         }
     }
 
+    /// Shrinks a retired shard's tree, in memory and on disk. The last checkpoint may hold keys that have since left, and
+    /// only the last sealed height still needs proofs.
+    pub(crate) fn suspend(&self, group: GroupId) {
+        self.save(group, Duration::ZERO);
+        let store = self.ledgers.db.ledger(group);
+        self.shared.view(group).inspect(|view| view.proofs.forget_below(store.sealed_tip()));
+        store.suspend_tree();
+    }
+
     fn save(&self, group: GroupId, max_age: Duration) {
         let mut saved = self.saved.lock().unwrap_or_else(PoisonError::into_inner);
         let Some((height, tree)) = self.shared.view(group).map(|view| view.proofs.newest_tree()) else {

@@ -7,7 +7,7 @@ use crate::error::NodeError;
 use crate::maintenance::{Ledgers, Parts, install, logged};
 use crate::runtime::Command;
 use crate::runtime::adopt::GroupTask;
-use crate::runtime::checkpoints;
+use crate::runtime::checkpoints::{self, Checkpoints};
 use crate::runtime::groups::Opening;
 use crate::runtime::shared::Shared;
 use crate::topology::Topology;
@@ -64,7 +64,7 @@ impl Installer {
     }
 
     /// Performs the event loop's tasks until the loop ends.
-    pub(crate) fn serve(&self, tasks: &Receiver<GroupTask>, server: &Server) {
+    pub(crate) fn serve(&self, tasks: &Receiver<GroupTask>, server: &Server, checkpoints: &Checkpoints) {
         for task in tasks {
             match task {
                 GroupTask::Host(group) => self.reopen(group, || {
@@ -78,18 +78,11 @@ impl Installer {
                     self.discard(group)
                 }),
                 GroupTask::Suspend(group) => {
-                    self.suspend(group);
+                    checkpoints.suspend(group);
                     continue;
                 }
             };
         }
-    }
-
-    /// A retired shard has no keys, and its records are proved at the last sealed height.
-    fn suspend(&self, group: GroupId) {
-        let store = self.storage.ledger(group);
-        self.shared.view(group).inspect(|view| view.proofs.forget_below(store.sealed_tip()));
-        store.suspend_tree();
     }
 
     /// Drops the blocks above `height`, unless a snapshot has replaced the ledger since.

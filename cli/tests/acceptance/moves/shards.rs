@@ -169,6 +169,8 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         let keys: Vec<String> = (0..20).map(|number| key_in(0..1_365, &format!("k{number}-"))).collect();
         let tx = signed(testnet, BRIEF, keys.iter().map(|key| put(key, "old")).collect());
         let first = submit(testnet, "n0", &tx).await;
+        // The stop saves a checkpoint with these keys.
+        json(testnet, "testnet restart n0").await;
         json(testnet, "chain upgrade").await;
         json(testnet, "testnet stop n4").await;
         assert_eq!(testnet.run(&["shard", "drain", "1", "--timeout", "1ms"]).await.code, Some(1));
@@ -233,6 +235,8 @@ async fn closes_the_pages_of_shard_1(testnet: &mut Testnet) {
         require(has("group-2.pages") && !has("group-1.pages"), &open)
     })
     .await;
+    let pages = testnet.network.node("n0").unwrap().home.join("data/ledger/trees/group-1.pages");
+    assert_eq!(pages.metadata().unwrap().len(), 0);
 }
 
 /// Two shards, each with one of two validators.
