@@ -28,7 +28,7 @@ const EPOCH_RUNS_SHORTER: u64 = 2;
 /// Minimum length of the fault phase, in microseconds. It is extended until the run counts.
 const MIN_FAULT_PHASE_US: u64 = 10_000_000;
 /// Maximum length of the fault phase, in microseconds, even if the run does not count yet.
-const MAX_FAULT_PHASE_US: u64 = 240_000_000;
+const MAX_FAULT_PHASE_US: u64 = 600_000_000;
 /// Shorter maximum for runs whose disks violate durability, since the group may never progress; microseconds.
 const MAX_MUTANT_FAULT_PHASE_US: u64 = 20_000_000;
 /// The share of the transactions in a run with moves that use leases and bounded counters.
