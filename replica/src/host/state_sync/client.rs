@@ -356,15 +356,15 @@ impl StateSync {
         peers
     }
 
-    /// Starts an attempt for the group that has waited longest, and among those the lowest. A mere suspicion comes last,
-    /// except for the root group, whose epochs the shards' snapshots need.
+    /// Starts an attempt for the group that has waited longest, and among those the lowest. A mere suspicion comes last.
+    /// The root group ranks one step higher, because the shards' snapshots need its epochs.
     fn begin(&mut self, now: Tick) {
         let due = self.groups.iter().filter(|(_, state)| state.not_before <= now);
         let due = due.filter_map(|(group, state)| {
             Some((*group, state, state.need?, *self.peers_ahead(*group).first()?))
         });
         let first = due.min_by_key(|(group, state, need, _)| {
-            (*need == Need::Suspected && *group != GroupId::ROOT, state.not_before)
+            (u8::from(*need == Need::Suspected) + u8::from(*group != GroupId::ROOT), state.not_before)
         });
         let Some((group, state, need, lead)) = first else { return };
         let (cause, patience) =
@@ -385,6 +385,7 @@ impl StateSync {
             && self.groups.iter().any(|(group, state)| {
                 *group != attempt.group && matches!(state.need, Some(Need::Stuck | Need::Shortcut))
             });
+        let root_has_need = self.groups.get(&GroupId::ROOT).is_some_and(|root| root.need.is_some());
         let Some(state) = self.groups.get_mut(&attempt.group) else { return };
         let has_resumed = match attempt.cause {
             (Need::Shortcut, _) => false,
@@ -398,6 +399,8 @@ impl StateSync {
             || (peers.is_empty() && download.verifier().is_none());
         let reason = if is_overtaken {
             "it is no longer needed"
+        } else if root_has_need && download.awaits_root() {
+            "the root group needs its snapshot first"
         } else if download.has_failed(now, &peers) {
             // An export that merely took too long can serve the next attempt.
             (state.failures, state.retained) = (state.failures.saturating_add(1), download.height());

@@ -71,6 +71,8 @@ pub(super) struct Download {
     last_hope: Tick,
     /// The highest epoch that any source's links have reached. Only later ones count as progress.
     linked: Epoch,
+    /// Whether a source has sent a shard's head from an epoch that this node's root group has not reached.
+    has_unknown_epoch: bool,
     pub(super) bytes: u64,
 }
 
@@ -95,6 +97,7 @@ impl Download {
             period: (now, 0),
             last_hope: now,
             linked: Epoch(1),
+            has_unknown_epoch: false,
             bytes: 0,
         }
     }
@@ -134,6 +137,11 @@ impl Download {
 
     pub(super) fn height(&self) -> Option<Height> {
         (self.heights.0 == self.heights.1).then_some(self.heights.0)
+    }
+
+    /// Whether it cannot start before this node's root group has caught up.
+    pub(super) fn awaits_root(&self) -> bool {
+        self.has_unknown_epoch && self.verifier.is_none()
     }
 
     pub(super) fn verifier(&self) -> Option<&SnapshotVerifier> {
@@ -231,7 +239,7 @@ impl Download {
         let (previous, acceptable) = (source.stage, self.heights.0..=self.heights.1);
         let (stage, result) = match (request, response) {
             (SyncRequest::Part(_, _, id), Some(SyncResponse::Part(part))) if part.matches(id) => {
-                self.on_part(node, part)
+                self.on_part(now, node, part)
             }
             (SyncRequest::Links(_, after), Some(SyncResponse::Links(links))) => {
                 (Stage::Ready, self.on_links(node, after, links))
@@ -267,7 +275,12 @@ impl Download {
         result
     }
 
-    fn on_part(&mut self, node: NodeId, part: Part) -> (Stage, Result<Option<Part>, SnapshotError>) {
+    fn on_part(
+        &mut self,
+        now: Tick,
+        node: NodeId,
+        part: Part,
+    ) -> (Stage, Result<Option<Part>, SnapshotError>) {
         let root_head = match &part {
             Part::Head(head) if self.rules.group() == GroupId::ROOT => {
                 Some(Head { block: head.block.clone(), keys: head.keys, links: Vec::new() })
@@ -281,8 +294,11 @@ impl Download {
                     Some(HeadAssembler::new(self.rules.clone(), head));
                 (Stage::Ready, Ok(None))
             }
-            // This node's root group has to catch up first.
-            (Err(SnapshotError::UnknownEpoch(_)), None) => (Stage::Unavailable, Ok(None)),
+            (Err(SnapshotError::UnknownEpoch(_)), None) => {
+                self.has_unknown_epoch = true;
+                self.sources.entry(node).or_default().not_before = Tick(now.0 + RETRY_AFTER);
+                (Stage::Unavailable, Ok(None))
+            }
             (accepted, _) => (Stage::Ready, accepted),
         }
     }

@@ -194,15 +194,31 @@ fn a_restart_resumes_without_fetching_the_stored_parts_again() {
     );
 }
 
-#[test]
-fn a_download_continues_once_the_root_group_knows_its_epoch() {
+/// A peer in the shard's second epoch, and a directory that knows it.
+fn peer_of_a_later_epoch(
+    behaviour: impl FnMut(SyncResponse) -> Option<SyncResponse> + 'static,
+) -> (Peer, Directory) {
     let (mut directory, epoch) = (Directory::first(&genesis()), Epoch(2));
     let record = EpochRecord { epoch, ..directory.epochs(GROUP).next().unwrap().clone() };
     let entry = Entry { value: Value::Record(record.encode()), version: Version(1) };
     directory.learn(&Record::Epoch(GROUP, epoch).key(), &entry);
-    let ahead = Peer { store: store(epoch, 40), rules: rules().with_epochs(&directory), ..peer(40, Some) };
+    (
+        Peer { store: store(epoch, 40), rules: rules().with_epochs(&directory), ..peer(40, behaviour) },
+        directory,
+    )
+}
+
+#[test]
+fn a_download_continues_once_the_root_group_knows_its_epoch() {
+    let (sender, heads) = std::sync::mpsc::channel();
+    let (ahead, directory) = peer_of_a_later_epoch(move |response| {
+        sender.send(matches!(response, SyncResponse::Part(_))).unwrap();
+        Some(response)
+    });
     let mut network = Network::new(SyncMode::Auto, vec![ahead]);
     assert!(!network.run(10, |_| false) && network.staged.is_empty());
+    let heads = heads.try_iter().filter(|is_head| *is_head).count();
+    assert!((1..=35).contains(&heads), "it must pause between its {heads} requests");
     network.sync.set_directory(&Arc::new(directory));
     network.run(60, |network| !network.staged.is_empty());
     assert_eq!((network.staged.len(), network.discards, network.reported.len()), (1, 0, 0));

@@ -1,6 +1,8 @@
 //! A root group with more epochs than a head has room for.
 
 use super::*;
+use std::cell::Cell;
+use std::rc::Rc;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::snapshot::RootLink;
 use witan_types::{Epoch, LogId, Recovery, Survivor};
@@ -120,4 +122,26 @@ fn a_snapshot_must_include_the_sealed_blocks_of_the_root_group() {
         assert_eq!(network.run(60, |it| it.discards > 0), installs, "{epochs} epochs, sealed {sealed}");
         assert!(network.reported.is_empty());
     }
+}
+
+#[test]
+fn a_shard_of_an_unknown_epoch_gives_way_to_the_root_group() {
+    let (is_serving, heads) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(0)));
+    let (serves, counter) = (Rc::clone(&is_serving), Rc::clone(&heads));
+    let root = root_peer(1, 1_000, move |response| match response {
+        SyncResponse::Holdings(_) => Some(response),
+        _ => Some(if serves.get() { response } else { SyncResponse::Unavailable }),
+    });
+    let (shard, _) = peer_of_a_later_epoch(move |response| {
+        counter.set(counter.get() + usize::from(matches!(response, SyncResponse::Part(Part::Head(_)))));
+        Some(response)
+    });
+    let (directory, mode) = (Arc::new(Directory::first(&genesis())), SyncMode::Snapshot);
+    let sync =
+        StateSync::new(directory, vec![(rules_of(ROOT), 0), (rules(), 0)], (mode, Retention::default()), 0);
+    let mut network = Network { sync, ..Network::new(mode, vec![root, shard]) };
+    network.run(20, |_| heads.get() > 0);
+    is_serving.set(true);
+    assert!(heads.get() > 0 && network.run(5, |_| false));
+    assert_eq!(network.verifier().header().group, ROOT);
 }
