@@ -10,10 +10,12 @@ use crate::world::{Delivery, Packet, ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use witan_ledger::configuration::{Member, Terms};
 use witan_replica::{Message, Standing};
 use witan_types::envelope::Contents;
 use witan_types::{
-    Envelope, Epoch, GroupId, Outcome, QuorumSignatures, Seal, SealShare, ValidatorIndex, merkle_list,
+    Action, ChangeKind, Envelope, Epoch, GroupId, Outcome, QuorumSignatures, Seal, SealShare, ValidatorIndex,
+    merkle_list,
 };
 
 /// The interval between rounds of these faults, in microseconds.
@@ -74,6 +76,31 @@ impl World {
             && self.has_fault_budget()
             && disks.all(|disk| disk.durable_sealed_tip() >= disk.stable)
             && self.checkers.iter().all(is_intact)
+            && !self.is_removing_from_a_view()
+    }
+
+    /// The running and the next epochs of the primary-backup shards.
+    pub(crate) fn epochs_with_views(&self) -> impl Iterator<Item = &Terms> {
+        let epochs = self.checkers.iter().filter(|(group, _)| !self.directory.is_retired(**group)).flat_map(
+            |(group, chain)| {
+                chain
+                    .epochs
+                    .terms(chain.epochs.running())
+                    .into_iter()
+                    .chain(self.directory.record(*group).map(|it| &it.terms))
+            },
+        );
+        epochs.filter(|terms| terms.record.engine.has_views())
+    }
+
+    /// A removed validator leaves a primary-backup shard without a successor, so it counts as a failure there.
+    fn is_removing_from_a_view(&self) -> bool {
+        let planned = self.operators.planned.as_ref().map(|change| &change.kind);
+        let is_removed = |member: &Member| {
+            matches!(planned, Some(ChangeKind::Action(Action::RemoveValidator { place, .. })) if *place == member.place)
+                || self.directory.roster().validators.iter().all(|it| it.place != member.place)
+        };
+        self.epochs_with_views().any(|terms| terms.record.members.iter().any(is_removed))
     }
 
     fn has_fault_budget(&self) -> bool {

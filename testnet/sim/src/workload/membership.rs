@@ -109,8 +109,15 @@ impl World {
     /// Whether an action changes the roster and keeps every group within its fault bound.
     pub(super) fn is_acceptable(&self, action: &Action) -> bool {
         let (roster, is_attacked) = (self.directory.roster(), self.honest().count() < self.nodes.len());
+        // Suspicions may leave a view with only the removed validator and one that has lost its log.
+        let could_empty_a_view = self.epochs_with_views().any(|terms| {
+            let has = |place| terms.record.members.iter().any(|it| it.place == place);
+            matches!(action, Action::RemoveValidator { place, .. } if has(*place))
+                && self.member_without_log(terms).is_some()
+        });
         roster.after(action).is_ok_and(|next| {
             next != *roster
+                && !could_empty_a_view
                 && next.groups.iter().all(|plan| {
                     plan.places.len() > 3 * self.scenario.tolerance()
                         && !(is_attacked && plan.engine.faults().trusts_members())
