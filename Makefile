@@ -16,6 +16,7 @@ FROM ?= 0.1.1
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
 .PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase sim-signers fuzz-parsers soak-features
+.PHONY: bench-all
 
 ## Builds target/release/witan.
 build: install
@@ -224,6 +225,14 @@ bench: bench-etcd
 	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1 --reads
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
 		python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
+
+## Every figure of docs/performance.md, in one run on an idle machine. It needs valgrind, and etcd for those rows.
+bench-all: build
+	$(CARGO) build --release --locked -p witan-testnet --example etcd_load
+	$(CARGO) build --release --locked -p witan-ledger --example contract_speed
+	$(CARGO) build --locked --workspace --examples
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
+		sh bench/all.sh "$$old" "$(WITAN)" "$(CARGO_TARGET_DIR)/debug/examples" "$(CARGO_TARGET_DIR)/release/examples"
 
 ## Instructions, allocations and ledger bytes per transaction against release FROM, and messages per put. It needs valgrind.
 bench-count: build
