@@ -100,6 +100,10 @@ pub fn review(
             groups.iter().try_for_each(|change| guard.check_group(change))?;
             guard.check_handover(place, validator)?;
         }
+        Action::RemoveValidator { place, .. } => {
+            guard.check_views(place)?;
+            groups.iter().try_for_each(|change| guard.check_group(change))?;
+        }
         Action::MoveSlots { .. } | Action::DrainShard { .. } => {
             before
                 .groups
@@ -263,6 +267,21 @@ impl Guard<'_> {
                 if let Some(joiner) = planned.find(|it| self.outlook(group, it) == Outlook::Joins) {
                     return Err(Refusal::AwaitsJoiner { group, name: old.name, joiner: joiner.name });
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// A removed validator leaves a primary-backup shard to the rest of its view, without waiting for a joiner. The roster
+    /// does not show that for a stand-in.
+    fn check_views(&self, place: ValidatorIndex) -> Result<(), Refusal> {
+        for group in self.reference.groups.iter().filter(|it| it.engine.has_views()).map(|it| it.group) {
+            let (leavers, rest): (Vec<_>, Vec<_>) =
+                self.seated(group).partition(|it| it.validator.place == place);
+            let any_votes = |seats: &[&ValidatorReport]| seats.iter().any(|seat| self.votes(group, seat));
+            if any_votes(&leavers) && !rest.is_empty() && !any_votes(&rest) {
+                let down: Vec<&str> = rest.iter().map(|it| it.validator.name.as_str()).collect();
+                return Err(Refusal::NoQuorum { group, needed: 1, live: 0, down: down.join(", ") });
             }
         }
         Ok(())

@@ -173,6 +173,21 @@ fn the_last_replica_keeps_its_node_key_even_as_a_stand_in() {
 }
 
 #[test]
+fn the_last_working_member_of_a_view_is_not_removed_even_as_a_stand_in() {
+    for roster in [&[0, 1, 2][..], &[1, 2]] {
+        let mut network = Network::four().pending(&set_members(ONE, roster));
+        network.0[0].validators[2..].iter_mut().for_each(|it| it.groups = vec![ROOT, GroupId(2)]);
+        for latest in network.latest(ONE) {
+            (latest.engine, latest.awaited) = (EngineKind::PrimaryBackup, vec!["n2".into()]);
+            latest.members.truncate(2);
+        }
+        assert_eq!(halted(&network, &remove(0)), None);
+        network.replica(1, ONE).standing = Standing::Lost;
+        assert_eq!([0, 1].map(|place| halted(&network, &remove(place))), [Some(ONE), None]);
+    }
+}
+
+#[test]
 fn two_new_keys_need_a_quorum_without_their_validator() {
     let action = replace(2, GenesisValidator { name: "n2".into(), ..identity(9) });
     assert!(check(&Network::four(), &action, false).is_ok());

@@ -400,6 +400,7 @@ impl StateSync {
         let reason = if is_overtaken {
             "it is no longer needed"
         } else if root_has_need && download.awaits_root() {
+            state.retained = download.height();
             "the root group needs its snapshot first"
         } else if download.has_failed(now, &peers) {
             // An export that merely took too long can serve the next attempt.

@@ -71,7 +71,8 @@ pub(super) struct Download {
     last_hope: Tick,
     /// The highest epoch that any source's links have reached. Only later ones count as progress.
     linked: Epoch,
-    /// Whether a source has sent a shard's head from an epoch that this node's root group has not reached.
+    /// Whether the lead has sent a shard's head from an epoch that this node's root group has not reached. Other sources do
+    /// not count, or one liar could end every attempt.
     has_unknown_epoch: bool,
     pub(super) bytes: u64,
 }
@@ -132,7 +133,7 @@ impl Download {
 
     /// Learns the epochs of a newer directory, one of which may have sealed the head.
     pub(super) fn learn_epochs(&mut self, directory: &Directory) {
-        self.rules = self.rules.with_epochs(directory);
+        (self.rules, self.has_unknown_epoch) = (self.rules.with_epochs(directory), false);
     }
 
     pub(super) fn height(&self) -> Option<Height> {
@@ -295,7 +296,7 @@ impl Download {
                 (Stage::Ready, Ok(None))
             }
             (Err(SnapshotError::UnknownEpoch(_)), None) => {
-                self.has_unknown_epoch = true;
+                self.has_unknown_epoch |= self.lead == Some(node);
                 self.sources.entry(node).or_default().not_before = Tick(now.0 + RETRY_AFTER);
                 (Stage::Unavailable, Ok(None))
             }

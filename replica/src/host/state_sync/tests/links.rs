@@ -124,6 +124,12 @@ fn a_snapshot_must_include_the_sealed_blocks_of_the_root_group() {
     }
 }
 
+fn client_of_both_groups() -> StateSync {
+    let (directory, policy) =
+        (Arc::new(Directory::first(&genesis())), (SyncMode::Snapshot, Retention::default()));
+    StateSync::new(directory, vec![(rules_of(ROOT), 0), (rules(), 0)], policy, 0)
+}
+
 #[test]
 fn a_shard_of_an_unknown_epoch_gives_way_to_the_root_group() {
     let (is_serving, heads) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(0)));
@@ -136,12 +142,53 @@ fn a_shard_of_an_unknown_epoch_gives_way_to_the_root_group() {
         counter.set(counter.get() + usize::from(matches!(response, SyncResponse::Part(Part::Head(_)))));
         Some(response)
     });
-    let (directory, mode) = (Arc::new(Directory::first(&genesis())), SyncMode::Snapshot);
-    let sync =
-        StateSync::new(directory, vec![(rules_of(ROOT), 0), (rules(), 0)], (mode, Retention::default()), 0);
-    let mut network = Network { sync, ..Network::new(mode, vec![root, shard]) };
+    let sync = client_of_both_groups();
+    let mut network = Network { sync, ..Network::new(SyncMode::Snapshot, vec![root, shard]) };
     network.run(20, |_| heads.get() > 0);
     is_serving.set(true);
     assert!(heads.get() > 0 && network.run(5, |_| false));
     assert_eq!(network.verifier().header().group, ROOT);
+}
+
+#[test]
+fn the_root_group_goes_before_a_shard_that_has_waited_longer() {
+    let mut sync = client_of_both_groups();
+    let holdings = [ROOT, GROUP].map(|group| Holding { group, floor: 40, sealed: TIP }).to_vec();
+    let mut turns = Vec::new();
+    // The root group's first attempt ends when the peer disconnects. The shard has not had one when the peer returns.
+    for (second, peers) in [(0, 1), (1, 1), (40, 0), (50, 1), (51, 1)] {
+        let now = Tick(Duration::from_secs(second));
+        sync.tick(now, &[NodeId(Hash([0; 32]))][..peers], |_| 0);
+        for action in sync.take_actions() {
+            match action {
+                SyncAction::Request(_, id, SyncRequest::Holdings) => {
+                    sync.on_response(now, id, Some(SyncResponse::Holdings(holdings.clone())));
+                }
+                SyncAction::Request(_, _, SyncRequest::Prepare { group, .. }) => turns.push(group),
+                _ => {}
+            }
+        }
+    }
+    assert_eq!(turns, [ROOT, ROOT]);
+}
+
+#[test]
+fn only_the_lead_makes_a_shard_give_way() {
+    let root = root_peer(1, 1_000, |response| match response {
+        SyncResponse::Holdings(_) => Some(response),
+        _ => Some(SyncResponse::Unavailable),
+    });
+    let mut delays = 5;
+    let lead = peer(40, move |response| match response {
+        SyncResponse::Ready(height) if delays > 0 => {
+            delays -= 1;
+            Some(SyncResponse::Preparing(height))
+        }
+        other => Some(other),
+    });
+    let sync = client_of_both_groups();
+    let mut network =
+        Network { sync, ..Network::new(SyncMode::Snapshot, vec![root, lead, peer_of_a_later_epoch(Some).0]) };
+    network.run(20, |network| !network.staged.is_empty());
+    assert_eq!((network.verifier().header().group, network.discards), (GROUP, 1));
 }
