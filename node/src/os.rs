@@ -5,6 +5,7 @@ pub(crate) mod limits;
 pub(crate) mod logging;
 pub(crate) mod priority;
 pub(crate) mod reload;
+pub(crate) mod runtimes;
 pub(crate) mod service;
 pub(crate) mod shortage;
 pub(crate) mod signals;

@@ -29,6 +29,7 @@ use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
 use crate::os::reload::keep_loaded;
+use crate::os::runtimes;
 use crate::os::service;
 use crate::os::signals::Signals;
 use crate::prune::Pruner;
@@ -53,7 +54,7 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 use witan_ledger::records::Record;
 use witan_ledger::{Directory, Store as _};
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
@@ -223,8 +224,10 @@ impl Starting<'_> {
     fn start(&self, lock: DataLock, storage: Storage) -> Result<Running, NodeError> {
         let (rpc_config, tls) = (self.rpc_config(), self.home.tls_identity(&self.config.rpc)?);
         let token_files = Arc::new(TokenFiles::open(self.home, &self.config.rpc)?);
-        let network_runtime = runtime("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
-        let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
+        let network_runtime = runtimes::build("network", half_the_cores().min(RUNTIME_THREADS), || {})
+            .map_err(NodeError::Thread)?;
+        let rpc_runtime = runtimes::build("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))
+            .map_err(NodeError::Thread)?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
         let probed = self.start_metrics(&network_runtime)?;
         accused(storage.consensus_log().evidence(None, MAX_EVIDENCE)?.len());
@@ -596,17 +599,6 @@ impl Starting<'_> {
 /// and add wake-ups, raising the cost per message.
 fn half_the_cores() -> usize {
     thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
-}
-
-/// Builds a Tokio runtime whose threads each call `begin` first.
-fn runtime(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError> {
-    Builder::new_multi_thread()
-        .worker_threads(threads)
-        .thread_name(name)
-        .on_thread_start(begin)
-        .enable_all()
-        .build()
-        .map_err(NodeError::Thread)
 }
 
 impl Running {
