@@ -44,8 +44,8 @@ pub(super) struct Batch {
 pub(super) struct Usage {
     pub(super) at: Instant,
     pub(super) nodes: Duration,
-    /// The running nodes' time, by thread name.
-    pub(super) threads: BTreeMap<String, Duration>,
+    /// The running nodes' time, by thread.
+    pub(super) threads: process::ThreadTimes,
     pub(super) client: Duration,
 }
 

@@ -1,6 +1,7 @@
 //! A process's CPU time and memory use, read from `/proc`.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::time::Duration;
@@ -20,15 +21,27 @@ pub fn cpu_time(pid: u32) -> io::Result<Duration> {
     Ok(Duration::from_millis(ticks * (1000 / TICKS_PER_SECOND)))
 }
 
-/// Adds the CPU time of a process's live threads to `times`, by their names without a trailing number. The scheduler's
-/// exact times are used, since ticks miss most short wake-ups.
-pub(super) fn add_thread_times(pid: u32, times: &mut BTreeMap<String, Duration>) {
+/// Each thread's CPU time, by its name without a trailing number and its ID.
+pub(super) type ThreadTimes = BTreeMap<(String, OsString), Duration>;
+
+/// The time that the threads of each name have used since `before`. One that has ended counts in neither.
+pub(super) fn used_by_name(before: &ThreadTimes, after: &ThreadTimes) -> BTreeMap<String, Duration> {
+    let mut used: BTreeMap<String, Duration> = BTreeMap::new();
+    for (thread, time) in after {
+        *used.entry(thread.0.clone()).or_default() +=
+            time.saturating_sub(before.get(thread).copied().unwrap_or_default());
+    }
+    used
+}
+
+/// Adds a process's live threads to `times`. The scheduler's exact times are used, since ticks miss most short wake-ups.
+pub(super) fn add_thread_times(pid: u32, times: &mut ThreadTimes) {
     for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
         let read = |file: &str| fs::read_to_string(thread.path().join(file)).ok();
         let nanoseconds = read("schedstat").and_then(|text| text.split(' ').next()?.parse().ok());
         if let Some((name, nanoseconds)) = read("comm").zip(nanoseconds) {
             let name = name.trim_end_matches(|it: char| it.is_ascii_digit() || "-\n".contains(it));
-            *times.entry(name.to_owned()).or_default() += Duration::from_nanos(nanoseconds);
+            times.insert((name.to_owned(), thread.file_name()), Duration::from_nanos(nanoseconds));
         }
     }
 }
@@ -81,11 +94,19 @@ mod tests {
             std::thread::sleep(Duration::from_millis(1));
             let mut times = BTreeMap::new();
             add_thread_times(std::process::id(), &mut times);
-            times
+            used_by_name(&ThreadTimes::new(), &times)
         };
         let times =
             std::thread::Builder::new().name("probe-12".into()).spawn(measure).unwrap().join().unwrap();
         assert!(times["probe"] > Duration::ZERO, "{times:?}");
+    }
+
+    #[test]
+    fn a_thread_that_ends_takes_no_time_from_its_siblings() {
+        let thread = |id: &str, seconds| (("rpc".into(), id.into()), Duration::from_secs(seconds));
+        let used =
+            used_by_name(&[thread("1", 9), thread("2", 1)].into(), &[thread("2", 3), thread("3", 1)].into());
+        assert_eq!(used["rpc"], Duration::from_secs(3));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::batches::{DRAIN, Driver, Usage, resident_bytes};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
 use super::verify_cost::{self, cheapest_verify_us};
-use super::{BATCH, BenchError, preload, token, unbatched};
+use super::{BATCH, BenchError, preload, process, token, unbatched};
 use crate::latency::histogram;
 use crate::load::{Layout, LoadPlan, Pace, Schedule, presign};
 use crate::open_loop::{OpenLoop, Submitter as _};
@@ -310,16 +310,11 @@ impl Measured {
         let per_tx = |time: Duration| time.as_secs_f64() * 1e6 / transactions as f64;
         let nodes_us = per_tx(self.to.nodes.saturating_sub(self.from.nodes));
         let client_us = per_tx(self.to.client.saturating_sub(self.from.client));
-        let of_thread = |(name, time): (&String, &Duration)| {
-            (
-                name.clone(),
-                per_tx(time.saturating_sub(self.from.threads.get(name).copied().unwrap_or_default())),
-            )
-        };
+        let threads = process::used_by_name(&self.from.threads, &self.to.threads).into_iter();
         // A killed node takes its threads' times with it.
         let has_all_threads = self.offered.as_ref().is_none_or(|offered| offered.killed.is_none());
         let cpu_us_per_tx_by_thread =
-            self.to.threads.iter().filter(|_| has_all_threads).map(of_thread).collect();
+            threads.filter(|_| has_all_threads).map(|(name, time)| (name, per_tx(time))).collect();
         let megabytes: Vec<f64> = self.resident_bytes.iter().map(|bytes| *bytes as f64 / 1e6).collect();
         Ok(BenchReport {
             engine,
