@@ -224,10 +224,8 @@ impl Starting<'_> {
     fn start(&self, lock: DataLock, storage: Storage) -> Result<Running, NodeError> {
         let (rpc_config, tls) = (self.rpc_config(), self.home.tls_identity(&self.config.rpc)?);
         let token_files = Arc::new(TokenFiles::open(self.home, &self.config.rpc)?);
-        let network_runtime = runtimes::build("network", half_the_cores().min(RUNTIME_THREADS), || {})
-            .map_err(NodeError::Thread)?;
-        let rpc_runtime = runtimes::build("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))
-            .map_err(NodeError::Thread)?;
+        let network_runtime = runtimes::build("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
+        let rpc_runtime = runtimes::build("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
         let probed = self.start_metrics(&network_runtime)?;
         accused(storage.consensus_log().evidence(None, MAX_EVIDENCE)?.len());

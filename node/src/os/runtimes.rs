@@ -1,5 +1,6 @@
 //! The node's Tokio runtimes.
 
+use crate::error::NodeError;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
@@ -8,7 +9,7 @@ use tokio::runtime::{Builder, Runtime};
 const IDLE_THREAD_LIFETIME: Duration = Duration::from_millis(250);
 
 /// Builds a runtime whose threads each call `begin` first.
-pub(crate) fn build(name: &str, threads: usize, begin: fn()) -> std::io::Result<Runtime> {
+pub(crate) fn build(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError> {
     Builder::new_multi_thread()
         .worker_threads(threads)
         .thread_name(name)
@@ -16,6 +17,7 @@ pub(crate) fn build(name: &str, threads: usize, begin: fn()) -> std::io::Result<
         .thread_keep_alive(IDLE_THREAD_LIFETIME)
         .enable_all()
         .build()
+        .map_err(NodeError::Thread)
 }
 
 #[cfg(all(test, target_os = "linux"))]
