@@ -207,9 +207,9 @@ pub(crate) struct Options {
     /// Precondition, such as key=absent; repeatable. `witan tx --help` lists the forms
     #[arg(long, global = true, value_name = "CHECK")]
     check: Vec<String>,
-    /// Protocol for a transaction that spans shards
-    #[arg(long, global = true, default_value = "two-phase", value_name = "PROTOCOL")]
-    commit: Commit,
+    /// Protocol for a transaction that spans shards [default: two-phase, or that of --file]
+    #[arg(long, global = true, value_name = "PROTOCOL")]
+    commit: Option<Commit>,
     /// Time until the transaction expires; the default is shortened if the network allows less
     #[arg(long, global = true, default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     expires: Duration,
@@ -335,7 +335,7 @@ impl Options {
         let parse = |argument: &String| {
             check::parse(&check::with_address(argument, context)?, self.hex).map_err(CliError::Usage)
         };
-        let protocol = (self.commit == Commit::ThreePhase).then_some(Ok(Check::ThreePhase));
+        let protocol = (self.commit == Some(Commit::ThreePhase)).then_some(Ok(Check::ThreePhase));
         self.check.iter().map(parse).chain(protocol).collect()
     }
 }
@@ -349,6 +349,9 @@ impl Args {
                 file::read(file, transaction, hex).map_err(CliError::failed)?;
         } else {
             transaction.ops = self.what.ops(hex, context)?;
+        }
+        if self.options.commit.is_some() {
+            transaction.checks.retain(|check| *check != Check::ThreePhase);
         }
         transaction.checks.extend(self.options.checks(context)?);
         // These never span shards, and allow no checks.

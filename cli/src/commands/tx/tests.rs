@@ -60,6 +60,20 @@ fn a_recipient_and_a_balance_check_take_a_development_account() {
     assert!(unknown.to_string().contains("neither an address"), "{unknown}");
 }
 
+#[test]
+fn the_commit_flag_overrides_the_protocol_of_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("ops.json");
+    let file = json!({"ops": [{"op": "delete", "key": "k"}], "checks": [{"check": "threePhase"}]});
+    std::fs::write(&path, file.to_string()).unwrap();
+    let checks = |flags: &[&str]| {
+        filled(&[&["send", "--file", path.to_str().unwrap()], flags].concat()).unwrap().checks
+    };
+    assert_eq!(checks(&[]), [Check::ThreePhase]);
+    assert_eq!(checks(&["--commit", "three-phase"]), [Check::ThreePhase]);
+    assert_eq!(checks(&["--commit", "two-phase"]), []);
+}
+
 fn frame() -> Transaction {
     Transaction {
         chain: ChainId::default(),
