@@ -4,6 +4,7 @@ mod feed;
 mod hosts;
 mod order;
 mod positions;
+mod revert;
 
 use crate::commands::contact::Contact;
 use crate::commands::outcome::describe_failed_call;
@@ -37,6 +38,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// How often changed positions are written to their file.
 const SAVE_INTERVAL: Duration = Duration::from_millis(200);
 const METHOD_NOT_FOUND: i32 = -32601;
+const REVERTED: &str = "a revert or reset abandoned the chain on which the transaction was watched";
 
 /// A line for people, and the same as JSON.
 pub(super) type Line = (String, Value);
@@ -66,18 +68,24 @@ pub(crate) async fn blocks(group: GroupId, from: Option<Height>, context: &Conte
 /// A transaction, until it is over, sealed and applied.
 ///
 /// # Errors
-/// If it did not commit, or the node refuses, or is not there at the start.
+/// If it did not commit, or the node refuses, or is not there at the start, or its local network is reverted.
 pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Result<(), CliError> {
     let (tx_id, account, encoding) = (Some(IdText(id)), None, None);
     let steps = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
     let mut newest = TransactionState::Unknown;
-    up_to(None, None, &steps, context, |news| {
+    let hosts = Hosts { contact: Contact::find(context)?, request: &steps, order: None, positions: None };
+    // Before the first line is printed, so that any revert after it is noticed.
+    let reverted = revert::watch(hosts.contact.node()).await;
+    let printing = print_until(None, None, &hosts, context, |news| {
         if let TransactionNews::Status(status) = &news {
             newest = status.status;
         }
         transaction_line(news, hex)
-    })
-    .await?;
+    });
+    tokio::select! {
+        printed = printing => printed?,
+        () = reverted => return Err(CliError::failed(REVERTED)),
+    }
     // One that is not over yet was left by the user.
     match newest.is_final() && newest != TransactionState::Committed {
         true => Err(CliError::Exit(1)),

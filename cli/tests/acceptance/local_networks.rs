@@ -144,13 +144,17 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
         let words = ["state", "watch", "kept", "--positions", text(&positions), "--rpc", &url];
         let watch = testnet.command(&words).spawn().unwrap();
         until("the watch has started", async || require(positions.exists(), "no file")).await;
+        let mut waiting =
+            testnet.command(&["tx", "watch", &format!("0x{}", "7".repeat(64))]).spawn().unwrap();
+        let mut statuses = BufReader::new(waiting.stdout.as_mut().unwrap()).lines();
+        assert_eq!(statuses.next_line().await.unwrap().unwrap(), "unknown");
         let client = testnet.client("n1");
         let page = async |cursor| client.blocks(GroupId(1), None, Order::Asc, 1, cursor).await;
         let cursor = page(None).await.unwrap().next_cursor;
         page(cursor.clone()).await.unwrap();
         let reverted = json(&testnet, "testnet revert seeded").await;
         assert_eq!(page(cursor).await.unwrap_err().rpc().unwrap().reason(), "ABANDONED");
-        for said in [finish(watch).await, testnet.run(&words).await] {
+        for said in [finish(watch).await, finish(waiting).await, testnet.run(&words).await] {
             assert!(said.code == Some(1) && said.stderr.contains("revert or reset abandoned"), "{said:?}");
         }
         assert_eq!(reverted["running"], serde_json::json!(["n0", "n1", "n2", "n3"]));
