@@ -144,6 +144,11 @@ pub trait Followed: Send + Sync + 'static {
         true
     }
 
+    /// Whether state sync is about to replace the group's ledger, and so to skip the blocks after its tip.
+    fn is_fetching_state(&self, _group: GroupId) -> bool {
+        false
+    }
+
     /// Whether the node is out of touch with the quorum of this shard or of the root group.
     fn is_out_of_touch(&self, _shard: GroupId) -> bool {
         false

@@ -31,6 +31,7 @@ pub struct FakeChain {
     pub pays_all: AtomicBool,
     /// Whether a recovery happens while the next consistent scan waits for its cut.
     pub recovers_in_scan: AtomicBool,
+    pub fetches_state: AtomicBool,
 }
 
 impl Default for FakeChain {
@@ -43,6 +44,7 @@ impl Default for FakeChain {
             floor: AtomicU64::new(0),
             pays_all: AtomicBool::new(false),
             recovers_in_scan: AtomicBool::new(false),
+            fetches_state: AtomicBool::new(false),
             lineage: Mutex::default(),
         }
     }
@@ -91,6 +93,10 @@ impl Followed for FakeNode {
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
         group.map_or(Ok(()), |group| self.group(group))?;
         Ok([(GroupId(1), self.chain.tip())].into())
+    }
+
+    fn is_fetching_state(&self, _group: GroupId) -> bool {
+        self.chain.fetches_state.load(Ordering::Relaxed)
     }
 
     fn hosts_all(&self) -> Result<(), RpcError> {

@@ -474,6 +474,20 @@ async fn a_quiet_subscription_resumes_after_pruning_and_one_that_was_away_does_n
 }
 
 #[tokio::test]
+async fn no_subscription_starts_at_a_block_that_state_sync_will_skip() {
+    let network = devnet().await;
+    let subscriber = Subscriber::connect(network.client.url()).await.unwrap();
+    network.node.chain.fetches_state.store(true, Ordering::Relaxed);
+    let error = subscriber.state(b"key/", None).await.unwrap_err();
+    assert_eq!(error.rpc().unwrap().reason(), "SYNCING");
+    let error = refused(&connect(&network).await, "chain_subscribeBlocks", json!({"group": 1})).await;
+    assert_eq!(error.data["reason"], "SYNCING");
+    subscriber.state(b"key/", Some(Since::Positions(before(TIP)))).await.unwrap();
+    network.node.chain.fetches_state.store(false, Ordering::Relaxed);
+    subscriber.state(b"key/", None).await.unwrap();
+}
+
+#[tokio::test]
 async fn progress_passes_only_sealed_blocks_and_so_survives_a_recovery() {
     let network = devnet().await;
     let (client, chain) = (connect(&network).await, &network.node.chain);

@@ -211,6 +211,10 @@ impl Followed for NodeBackend {
             .is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
     }
 
+    fn is_fetching_state(&self, group: GroupId) -> bool {
+        self.ledgers.is_fetching_state(group)
+    }
+
     fn is_out_of_touch(&self, shard: GroupId) -> bool {
         let is_in_touch = |group: GroupId| match self.ledgers.remote.has(group) {
             true => self.ledgers.remote.reaches_quorum(group),

@@ -21,6 +21,7 @@ use witan_ledger::directory::Validator;
 use witan_ledger::execute::groups_of;
 use witan_ledger::{Directory, Store as _};
 use witan_replica::Event;
+use witan_replica::host::state_sync::SyncPhase;
 use witan_rpc::parameter::At;
 use witan_rpc::view::{Incarnation, ReadPoint};
 use witan_rpc::{NotReady, RpcError};
@@ -68,6 +69,14 @@ impl Ledgers {
         }
         let view = self.shared.view(group);
         view.ok_or_else(|| RpcError::not_found(format!("group {group} on this node")))
+    }
+
+    /// One lying peer can start a state sync, so it counts only if the group is known to be ahead.
+    pub(crate) fn is_fetching_state(&self, group: GroupId) -> bool {
+        let is_behind = |view: Arc<View>| view.status.sealed_elsewhere > view.status.sealed;
+        self.shared.sync_progress(group).is_some_and(|progress| {
+            progress.phase == SyncPhase::Installing || self.shared.view(group).is_some_and(is_behind)
+        })
     }
 
     /// Resolves `at` to a height and a block id.

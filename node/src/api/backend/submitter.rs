@@ -23,7 +23,6 @@ use witan_ledger::Origin;
 use witan_ledger::configuration::{SignedRecovery, reading as configuration};
 use witan_replica::Admission;
 use witan_replica::Standing;
-use witan_replica::host::state_sync::SyncPhase;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{RecoveryAccepted, TransactionState, TxStatusView};
 use witan_rpc::{NotReady, Rejection, RpcError};
@@ -180,19 +179,8 @@ impl Submitter {
         let is_empty = |view: &View| {
             view.status.tip.height == 0 && (view.status.standing == Standing::Joining || is_syncing(view))
         };
-        self.is_fetching_state(group) || self.ledgers.shared.view(group).is_some_and(|view| is_empty(&view))
-    }
-
-    /// One lying peer can start a state sync, so it counts only if the group is known to be ahead.
-    fn is_fetching_state(&self, group: GroupId) -> bool {
-        self.ledgers.shared.sync_progress(group).is_some_and(|progress| {
-            progress.phase == SyncPhase::Installing
-                || self
-                    .ledgers
-                    .shared
-                    .view(group)
-                    .is_some_and(|view| view.status.sealed_elsewhere > view.status.sealed)
-        })
+        self.ledgers.is_fetching_state(group)
+            || self.ledgers.shared.view(group).is_some_and(|view| is_empty(&view))
     }
 
     pub(crate) async fn submit_to_owner(
@@ -235,7 +223,7 @@ impl Submitter {
         let answered = async {
             let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
-            if routed.iter().any(|(group, _)| self.is_fetching_state(*group)) {
+            if routed.iter().any(|(group, _)| self.ledgers.is_fetching_state(*group)) {
                 return Err(awaiting_state());
             }
             let admissions = self.admit(origin, &routed).await?;

@@ -4,7 +4,7 @@ use super::cursors::{Cursors, Subject, block, listed};
 use super::pages::{Page, Reading};
 use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
-use crate::error::RpcError;
+use crate::error::{NotReady, RpcError};
 use crate::parameter::Since;
 use crate::server::followed::{Heights, ShardHistory};
 use crate::server::handlers::{Service, read_prefix};
@@ -115,6 +115,10 @@ impl Chains {
         for position in chains.cursors.readable() {
             if position.height <= chains.tip(position.group) {
                 chains.read(position).await?;
+            } else if backend.is_fetching_state(position.group) {
+                // The subscriber would keep a position that fails as pruned once the snapshot is installed.
+                let detail = format!("the node is fetching the state of group {}", position.group);
+                return Err(RpcError::NotReady { reason: NotReady::Syncing, detail });
             }
         }
         Ok(Job::Chains(Box::new(chains)))
