@@ -23,9 +23,27 @@ pub(crate) fn start_storage_threads() -> std::io::Result<()> {
     starter.join().map_err(|_| std::io::Error::other("the storage threads did not start"))
 }
 
-/// Sets the calling thread's nice value, which on Linux is per thread.
+/// Raises the calling thread's nice value, which on Linux is per thread. A higher one stays, as under `nice`.
 pub(crate) fn lower_priority(priority: i32) {
+    if rustix::process::getpriority_process(None).is_ok_and(|current| current >= priority) {
+        return;
+    }
     if let Err(error) = rustix::process::setpriority_process(None, priority) {
         tracing::warn!(%error, priority, "could not lower the priority of a background thread");
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_thread_at_a_lower_priority_stays_there() {
+        let thread = std::thread::spawn(|| {
+            lower_priority(19);
+            lower_priority(USERS);
+            rustix::process::getpriority_process(None).unwrap()
+        });
+        assert_eq!(thread.join().unwrap(), 19);
     }
 }
