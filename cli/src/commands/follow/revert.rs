@@ -10,21 +10,18 @@ use witan_types::GroupId;
 
 /// Reads the node's incarnation, and returns a future that ends when it changes. Without one, the future never ends.
 pub(super) async fn watch(node: &Client) -> impl Future<Output = ()> {
-    let first = subscribe(node).await.ok().flatten();
+    let (mut first, mut answer) = (None, subscribe(node).await);
     async move {
-        let Some((first, mut blocks)) = first else { return pending().await };
         loop {
-            // A revert restarts the node.
-            while let Ok(Some(_)) = blocks.next().await {}
-            blocks = loop {
-                tokio::time::sleep(PAUSE).await;
-                match subscribe(node).await {
-                    Ok(Some((incarnation, _))) if incarnation != first => return,
-                    Ok(Some((_, blocks))) => break blocks,
-                    Err(error) if is_away(&error) => {}
-                    Ok(None) | Err(_) => return pending().await,
-                }
-            };
+            match answer {
+                Ok(Some((incarnation, _))) if *first.get_or_insert(incarnation) != incarnation => return,
+                // A revert restarts the node, which ends the subscription.
+                Ok(Some((_, mut blocks))) => while let Ok(Some(_)) = blocks.next().await {},
+                Err(error) if is_away(&error) => {}
+                Ok(None) | Err(_) => return pending().await,
+            }
+            tokio::time::sleep(PAUSE).await;
+            answer = subscribe(node).await;
         }
     }
 }
