@@ -8,7 +8,7 @@ use crate::health::progress::Progress;
 use crate::health::signer::SignerWatch;
 use crate::health::traces::Tracer;
 use crate::os::clock::Clock;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
@@ -56,6 +56,7 @@ pub(crate) struct Shared {
     /// The last view of each retired shard.
     retired: RwLock<BTreeMap<GroupId, Arc<View>>>,
     sync_progress: Mutex<BTreeMap<GroupId, SyncProgress>>,
+    pruned_past: Mutex<BTreeSet<GroupId>>,
     waiting: Mutex<HashMap<TxId, Vec<oneshot::Sender<End>>>>,
     expired: Mutex<Expired>,
     /// Each group's latest block flushed since startup.
@@ -100,6 +101,7 @@ impl Shared {
             views: RwLock::default(),
             retired: RwLock::default(),
             sync_progress: Mutex::default(),
+            pruned_past: Mutex::default(),
             waiting: Mutex::default(),
             expired: Mutex::default(),
             flushed: RwLock::default(),
@@ -129,8 +131,18 @@ impl Shared {
         self.started
     }
 
-    pub(crate) fn publish_sync_progress(&self, progress: BTreeMap<GroupId, SyncProgress>) {
+    pub(crate) fn publish_sync_progress(
+        &self,
+        progress: BTreeMap<GroupId, SyncProgress>,
+        pruned_past: BTreeSet<GroupId>,
+    ) {
         *lock(&self.sync_progress) = progress;
+        *lock(&self.pruned_past) = pruned_past;
+    }
+
+    /// Whether the peers have pruned a group's next block, and the configuration allows a snapshot.
+    pub(crate) fn is_pruned_past(&self, group: GroupId) -> bool {
+        lock(&self.pruned_past).contains(&group)
     }
 
     /// A group's state sync, if it needs or fetches a snapshot.

@@ -146,7 +146,7 @@ impl Client {
                 ));
             }
         }
-        self.shared.publish_sync_progress(progress);
+        self.shared.publish_sync_progress(progress, self.sync.pruned_past());
     }
 
     fn perform_actions(&mut self) -> Result<(), StorageError> {

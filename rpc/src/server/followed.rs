@@ -145,7 +145,7 @@ pub trait Followed: Send + Sync + 'static {
     }
 
     /// Whether state sync is about to replace the group's ledger, and so to skip the blocks after its tip.
-    fn is_fetching_state(&self, _group: GroupId) -> bool {
+    fn will_skip_blocks(&self, _group: GroupId) -> bool {
         false
     }
 

@@ -95,7 +95,7 @@ impl Followed for FakeNode {
         Ok([(GroupId(1), self.chain.tip())].into())
     }
 
-    fn is_fetching_state(&self, _group: GroupId) -> bool {
+    fn will_skip_blocks(&self, _group: GroupId) -> bool {
         self.chain.fetches_state.load(Ordering::Relaxed)
     }
 

@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use tokio::sync::watch;
 use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
 use witan_ledger::{Directory, Store as _};
+use witan_replica::host::state_sync::SyncPhase;
 use witan_rpc::parameter::At;
 use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, Lineage, NewsSlice, ShardHistory};
 use witan_rpc::view::Incarnation;
@@ -211,8 +212,10 @@ impl Followed for NodeBackend {
             .is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
     }
 
-    fn is_fetching_state(&self, group: GroupId) -> bool {
-        self.ledgers.is_fetching_state(group)
+    fn will_skip_blocks(&self, group: GroupId) -> bool {
+        let shared = &self.ledgers.shared;
+        let is_blocked = shared.sync_progress(group).is_some_and(|it| it.phase == SyncPhase::Blocked);
+        shared.is_pruned_past(group) || (self.ledgers.is_fetching_state(group) && !is_blocked)
     }
 
     fn is_out_of_touch(&self, shard: GroupId) -> bool {

@@ -4,7 +4,7 @@ use super::download::Download;
 use super::message::{Holding, SyncRequest, SyncResponse};
 use super::policy::{CAUGHT_UP, Claims, Lag, Need, SyncMode};
 use crate::host::Retention;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
@@ -292,6 +292,13 @@ impl StateSync {
             (*group, SyncProgress { phase, height, keys, total_keys, bytes: download.bytes, sources })
         });
         waiting.chain(active).collect()
+    }
+
+    /// The groups whose next block the peers have pruned, so that a snapshot will probably skip it. They have no
+    /// [`StateSync::progress`] until block sync has had its chance.
+    pub fn pruned_past(&self) -> BTreeSet<GroupId> {
+        let may_skip = self.policy.0 != SyncMode::Blocks;
+        self.groups.iter().filter(|(_, it)| may_skip && it.lag.is_pruned_past()).map(|(id, _)| *id).collect()
     }
 
     fn poll_holdings(&mut self, now: Tick) {

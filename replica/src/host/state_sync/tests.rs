@@ -276,6 +276,18 @@ fn a_download_ends_when_block_sync_resumes() {
 }
 
 #[test]
+fn a_group_is_known_to_be_pruned_past_before_its_sync_starts() {
+    for (mode, floor, expected) in
+        [(SyncMode::Auto, 40, true), (SyncMode::Auto, 0, false), (SyncMode::Blocks, 40, false)]
+    {
+        let mut network = Network::new(mode, vec![peer(floor, Some)]);
+        network.run(1, |_| false);
+        assert!(network.sync.progress().is_empty());
+        assert_eq!(network.sync.pruned_past().contains(&GROUP), expected, "{mode:?}, floor {floor}");
+    }
+}
+
+#[test]
 fn the_mode_overrides_the_choice() {
     assert!(Network::new(SyncMode::Snapshot, vec![peer(0, Some)]).run(5, |_| false));
     let mut network = Network::new(SyncMode::Blocks, vec![peer(40, Some)]);

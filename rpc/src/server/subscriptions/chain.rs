@@ -115,9 +115,9 @@ impl Chains {
         for position in chains.cursors.readable() {
             if position.height <= chains.tip(position.group) {
                 chains.read(position).await?;
-            } else if backend.is_fetching_state(position.group) {
+            } else if backend.will_skip_blocks(position.group) {
                 // The subscriber would keep a position that fails as pruned once the snapshot is installed.
-                let detail = format!("the node is fetching the state of group {}", position.group);
+                let detail = format!("the node needs a state sync of group {}", position.group);
                 return Err(RpcError::NotReady { reason: NotReady::Syncing, detail });
             }
         }
