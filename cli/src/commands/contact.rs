@@ -79,6 +79,27 @@ impl Contact {
         answer
     }
 
+    /// Like [`Contact::answer`], but asks the others while the node is down. Use it only for questions without an effect.
+    ///
+    /// # Errors
+    /// As for [`Contact::answer`], and a transport error if no node answers.
+    pub(crate) async fn answer_despite_outage<T>(
+        &self,
+        question: impl AsyncFn(&Client) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
+        let mut answer = self.answer(&question).await;
+        if matches!(answer, Err(ClientError::Transport { .. })) {
+            for other in self.others() {
+                match question(&other).await {
+                    Err(ClientError::Transport { .. }) => {}
+                    elsewhere @ Err(ClientError::Rpc(RpcError::NotHosted { .. })) => answer = elsewhere,
+                    other => return other,
+                }
+            }
+        }
+        answer
+    }
+
     /// A running node that was not asked yet: first those that are named, then the others, of which one without a vote hosts
     /// every group.
     fn next_host(&self, named: &[String], asked: &[String]) -> Option<String> {

@@ -1,12 +1,16 @@
 //! Groups that no node hosts together: commands find the nodes that have what they ask for.
 
-use crate::command::finish;
-use crate::network::{Testnet, signal};
+use crate::command::{finish, text};
+use crate::epochs::json;
+use crate::network::{Testnet, signal, tell_story};
+use crate::slots::Slot;
 use crate::some_groups::keys;
 use crate::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::collections::BTreeSet;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
+use witan_testnet::local::Spec;
+use witan_types::{EngineKind, GroupId};
 
 one_engine! {
     in_groups_apart: [commands_find_the_hosts_of_each_group = PrimaryBackup];
@@ -104,4 +108,36 @@ async fn a_scan_goes_on_at_nodes_that_host_the_next_group(testnet: &mut Testnet)
         of_one.code == Some(1) && of_one.stderr.contains("does not host group 2; try n2, n3"),
         "a part of the keys is never shown as all of them: {of_one:?}"
     );
+}
+
+#[test]
+fn a_watch_leaves_the_only_host_of_all_shards_when_it_stops() {
+    let slot = Slot::take();
+    let spec = Spec {
+        engine: EngineKind::Raft,
+        validators: 5,
+        shards: 2,
+        group_nodes: [(GroupId(1), vec![0, 1, 2]), (GroupId(2), vec![0, 3, 4])].into(),
+        permissioned: true,
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let (keys, file) = (keys(testnet, "heard").await, testnet.path("positions.json"));
+        let words = ["state", "watch", "heard/", "--positions", text(&file), "--limit", "4"];
+        let watch = testnet.command(&words).spawn().unwrap();
+        until("the watch has started", async || require(file.exists(), "no file")).await;
+        for key in &keys {
+            testnet.put("n0", key, "before").await;
+        }
+        json(testnet, "testnet stop n0").await;
+        for key in &keys {
+            testnet.put("n1", key, "after").await;
+        }
+        let said = finish(watch).await;
+        for key in &keys {
+            let changes = said.stdout.lines().filter_map(|line| line.strip_prefix(&format!("{key} = ")));
+            assert!(changes.map(|it| it.split(' ').next().unwrap()).eq(["before", "after"]), "{said:?}");
+        }
+    });
 }

@@ -50,16 +50,32 @@ impl<'a, S: Follow> Feed<'a, S> {
         loop {
             match self.next_from_any_host().await {
                 Err(error) if is_away(&error) => {
+                    // Without positions, the events are those of one node.
+                    let may_move = self.hosts.contact.has_others() && !self.bookmarks().is_empty();
                     if !std::mem::replace(&mut is_lost, true) {
+                        let condition = if may_move { "a host answers" } else { "the node is back" };
                         output.note(&format!(
-                            "{error}; retrying until the node is back, then resuming from the last event"
+                            "{error}; retrying until {condition}, then resuming from the last event"
                         ));
                     }
                     sleep(PAUSE).await;
+                    if may_move && let Err(error) = self.resubscribe().await {
+                        let must_split = self.group.is_none() && self.hosts.is_elsewhere(&error);
+                        // Other errors may be those of one host.
+                        if must_split || matches!(error.rpc(), Some(RpcError::Abandoned { .. })) {
+                            return Err(error);
+                        }
+                    }
                 }
                 next => return next,
             }
         }
+    }
+
+    async fn resubscribe(&mut self) -> Result<(), ClientError> {
+        let since = Some(Since::Bookmarks(self.bookmarks()));
+        (self.node, self.following) = self.hosts.subscribe(self.group, since).await?;
+        Ok(())
     }
 
     async fn next_from_any_host(&mut self) -> Result<Option<S::News>, ClientError> {
@@ -68,8 +84,7 @@ impl<'a, S: Follow> Feed<'a, S> {
                 Err(error) if self.hosts.is_elsewhere(&error) => sleep(HOLD).await,
                 next => return next,
             }
-            let since = Some(Since::Bookmarks(self.bookmarks()));
-            (self.node, self.following) = self.hosts.subscribe(self.group, since).await?;
+            self.resubscribe().await?;
         }
     }
 

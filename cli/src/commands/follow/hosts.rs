@@ -55,7 +55,7 @@ impl<'a, S: Follow> Hosts<'a, S> {
         let at = async |node: &Client| {
             Ok((node.clone(), node.subscriber().await?.follow((self.request)(group, since.clone())).await?))
         };
-        self.contact.answer(at).await
+        self.contact.answer_despite_outage(at).await
     }
 
     /// One feed for each group, including the shards that are added later. They start now, or continue `from` the positions
@@ -97,7 +97,8 @@ impl<'a, S: Follow> Hosts<'a, S> {
     /// Waits until a group exists, and subscribes to it.
     async fn once_hosted(&'a self, group: GroupId, since: Since) -> Result<Feed<'a, S>, ClientError> {
         loop {
-            if let Some(moves) = self.contact.node().moves().await.ok().filter(|it| group < it.next_group) {
+            let moves = self.contact.answer_despite_outage(async |node: &Client| node.moves().await).await;
+            if let Some(moves) = moves.ok().filter(|it| group < it.next_group) {
                 let is_retired =
                     moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
                 match Feed::open(self, Some(group), Some(since.clone())).await {
