@@ -79,25 +79,26 @@ impl Contact {
         answer
     }
 
-    /// Like [`Contact::answer`], but asks the others while the node is down. Use it only for questions without an effect.
+    /// Like [`Contact::answer`], but also passes over nodes that are down, behind or pruned. Use it only for questions
+    /// without an effect.
     ///
     /// # Errors
-    /// As for [`Contact::answer`], and a transport error if no node answers.
-    pub(crate) async fn answer_despite_outage<T>(
+    /// One that every node would give, or else the one that leaves the most hope.
+    pub(crate) async fn answer_of_any<T>(
         &self,
         question: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let mut answer = self.answer(&question).await;
-        if matches!(answer, Err(ClientError::Transport { .. })) {
-            for other in self.others() {
-                match question(&other).await {
-                    Err(ClientError::Transport { .. }) => {}
-                    elsewhere @ Err(ClientError::Rpc(RpcError::NotHosted { .. })) => answer = elsewhere,
-                    other => return other,
-                }
+        let mut best = self.answer(&question).await;
+        for other in self.others() {
+            if usefulness(&best) == Usefulness::Final {
+                break;
+            }
+            let answer = question(&other).await;
+            if usefulness(&answer) > usefulness(&best) {
+                best = answer;
             }
         }
-        answer
+        best
     }
 
     /// A running node that was not asked yet: first those that are named, then the others, of which one without a vote hosts
@@ -127,6 +128,26 @@ impl Contact {
             format!("{add}, or start a member of group {group}: {}", stopped.join(", "))
         };
         CliError::failed(format!("no running node hosts every group that this request needs; {remedy}"))
+    }
+}
+
+/// The kinds of answers of one node, from the least to the most useful.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Usefulness {
+    Down,
+    NotHosted,
+    Pruned,
+    Retryable,
+    Final,
+}
+
+fn usefulness<T>(answer: &Result<T, ClientError>) -> Usefulness {
+    match answer {
+        Err(ClientError::Transport { .. }) => Usefulness::Down,
+        Err(ClientError::Rpc(RpcError::NotHosted { .. })) => Usefulness::NotHosted,
+        Err(ClientError::Rpc(RpcError::Pruned { .. })) => Usefulness::Pruned,
+        Err(ClientError::Rpc(error)) if error.retryable() => Usefulness::Retryable,
+        _ => Usefulness::Final,
     }
 }
 

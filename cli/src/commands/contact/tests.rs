@@ -96,3 +96,27 @@ fn only_stopped_members_are_suggested_when_every_running_node_lacks_the_group() 
     let error = error_with(&["n0", "n2", "n3"]);
     assert!(error.contains("snapshots omit retired shards") && !error.contains("start"), "{error}");
 }
+
+#[test]
+fn a_subscription_passes_over_nodes_that_are_behind_or_pruned() {
+    let folder = tempfile::tempdir().unwrap();
+    let network = split(folder.path(), &["n0", "n1", "n2", "n3"]);
+    let contact = Contact::find(&context(folder.path(), None, false)).unwrap();
+    let best = |answers: [&str; 4]| {
+        let answer = block_on(contact.answer_of_any(async |client: &Client| {
+            let node = network.description().nodes.iter().position(|node| node.rpc == client.url());
+            Err(ClientError::Rpc(match answers[node.unwrap()] {
+                "FUTURE_HEIGHT" => RpcError::FutureHeight { height: 1 },
+                "PRUNED" => RpcError::Pruned { oldest_height: 9 },
+                "ABANDONED" => RpcError::Abandoned { group: GroupId(1) },
+                "NOT_FOUND" => return refusal(1),
+                result => return Ok(result.to_owned()),
+            }))
+        }));
+        answer.unwrap_or_else(|error| error.rpc().unwrap().reason().to_owned())
+    };
+    assert_eq!(best(["PRUNED", "FUTURE_HEIGHT", "NOT_FOUND", "served"]), "served");
+    assert_eq!(best(["NOT_FOUND", "PRUNED", "FUTURE_HEIGHT", "NOT_FOUND"]), "FUTURE_HEIGHT");
+    assert_eq!(best(["NOT_FOUND", "NOT_FOUND", "PRUNED", "NOT_FOUND"]), "PRUNED");
+    assert_eq!(best(["PRUNED", "ABANDONED", "served", "served"]), "ABANDONED");
+}

@@ -6,7 +6,7 @@ use super::positions::Positions;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
 use crate::commands::contact::Contact;
 use crate::error::CliError;
-use futures::stream::{self, Stream, StreamExt as _};
+use futures::stream::{self, FuturesUnordered, Stream, StreamExt as _};
 use std::cell::RefCell;
 use witan_rpc::client::{Follow, Following};
 use witan_rpc::{Bookmark, Client, ClientError, Position, RpcError, ShardState, Since};
@@ -55,7 +55,7 @@ impl<'a, S: Follow> Hosts<'a, S> {
         let at = async |node: &Client| {
             Ok((node.clone(), node.subscriber().await?.follow((self.request)(group, since.clone())).await?))
         };
-        self.contact.answer_despite_outage(at).await
+        self.contact.answer_of_any(at).await
     }
 
     /// One feed for each group, including the shards that are added later. They start now, or continue `from` the positions
@@ -87,17 +87,21 @@ impl<'a, S: Follow> Hosts<'a, S> {
         if let Some(order) = &self.order {
             retired.into_iter().for_each(|group| order.borrow_mut().ignore(group));
         }
-        let later = stream::iter(later).then(move |group| {
-            let known = from.iter().flatten().find(|it| it.group == group);
-            self.once_hosted(group, known.map_or(Since::Height(1), |it| Since::Bookmarks(vec![*it])))
-        });
-        Ok(stream::iter(opened).chain(later))
+        // Concurrently, so that a shard whose hosts are down does not hold up the others.
+        let resumed = FuturesUnordered::new();
+        for bookmark in from.into_iter().flatten() {
+            if let Some(index) = later.iter().position(|group| *group == bookmark.group) {
+                resumed.push(self.once_hosted(later.remove(index), Since::Bookmarks(vec![bookmark])));
+            }
+        }
+        let later = stream::iter(later).then(|group| self.once_hosted(group, Since::Height(1)));
+        Ok(stream::iter(opened).chain(stream::select(resumed, later)))
     }
 
     /// Waits until a group exists, and subscribes to it.
     async fn once_hosted(&'a self, group: GroupId, since: Since) -> Result<Feed<'a, S>, ClientError> {
         loop {
-            let moves = self.contact.answer_despite_outage(async |node: &Client| node.moves().await).await;
+            let moves = self.contact.answer_of_any(async |node: &Client| node.moves().await).await;
             if let Some(moves) = moves.ok().filter(|it| group < it.next_group) {
                 let is_retired =
                     moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
