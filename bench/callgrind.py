@@ -1,5 +1,6 @@
 """Runs a process under callgrind, and reads its instruction and call counts by thread."""
 
+import contextlib
 import ctypes
 import errno
 import math
@@ -11,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 NAMED = re.compile(r"(c?fn)=\((\d+)\)(?: (.*))?")
+THREAD_IS_GONE = (FileNotFoundError, ProcessLookupError)
 
 
 @dataclass
@@ -95,10 +97,13 @@ class Callgrind:
         self.control("instrumentation", "on")
 
     def stop(self) -> list[tuple[str, Profile]]:
-        """Returns the profile of each thread, with its name."""
+        """Returns the profile of each thread, with its name. An idle thread may have ended, and its counts remain."""
         self.control("dump")
         threads = re.findall(r"Thread (\d+): .*lwpid (\d+)", self.control("v.info", "scheduler"))
-        names = {int(number): self.task(task, "comm").strip() for number, task in threads}
+        names = dict[int, str]()
+        for number, task in threads:
+            with contextlib.suppress(*THREAD_IS_GONE):
+                names[int(number)] = self.task(task, "comm").strip()
         files = ((int(path.name.rpartition("-")[2]), path) for path in self.folder.glob("counts.1-*"))
         return [(names.get(number, "ended"), parse(demangled(path))) for number, path in files]
 
@@ -109,8 +114,9 @@ class Callgrind:
         """Returns the bytes that the threads of each name have passed to `write`."""
         written = Counter[str]()
         for task in Path(f"/proc/{self.process.pid}/task").iterdir():
-            counters = dict(line.split(": ") for line in self.task(task.name, "io").splitlines())
-            written[self.task(task.name, "comm").strip()] += int(counters["wchar"])
+            with contextlib.suppress(*THREAD_IS_GONE):
+                counters = dict(line.split(": ") for line in self.task(task.name, "io").splitlines())
+                written[self.task(task.name, "comm").strip()] += int(counters["wchar"])
         return written
 
     def kill(self) -> None:

@@ -5,6 +5,7 @@ All nodes run on this machine, and CPU time is that of their processes.
 """
 
 import argparse
+import ctypes
 import json
 import os
 import statistics
@@ -47,9 +48,7 @@ class Network:
         return nodes
 
     def cpu_seconds(self) -> float:
-        """Sums the scheduler's exact run times; the tick counts in `stat` miss most short wake-ups."""
-        threads = (file for node in self.nodes() for file in Path(f"/proc/{node['pid']}/task").glob("*/schedstat"))
-        return sum(map(run_time_ns, threads)) / 1e9
+        return sum(run_time(node["pid"]) for node in self.nodes())
 
     def blocks(self) -> int:
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "node_status"}).encode()
@@ -58,11 +57,12 @@ class Network:
             return sum(int(group["height"]) for group in json.load(response)["result"]["groups"])
 
 
-def run_time_ns(schedstat: Path) -> int:
-    try:
-        return int(schedstat.read_text().split()[0])
-    except OSError:
-        return 0  # The thread has ended.
+def run_time(pid: int) -> float:
+    """Reads a process's CPU clock, which includes ended threads. The tick counts in `stat` miss short wake-ups."""
+    clock = ctypes.c_int()
+    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise OSError(error, f"process {pid} has no CPU clock")
+    return time.clock_gettime(clock.value)
 
 
 @contextmanager
