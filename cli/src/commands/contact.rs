@@ -36,12 +36,21 @@ impl Contact {
 
     /// The other running nodes that may be asked.
     pub(crate) fn others(&self) -> impl Iterator<Item = Client> {
-        let running = self.network.iter().flat_map(|network| {
-            network.description().nodes.iter().filter(|node| network.is_running(&node.name))
-        });
-        running
-            .filter(|node| node.rpc != self.node.url())
-            .filter_map(|node| Client::with_options(&node.rpc, &self.options).ok())
+        self.running()
+            .into_iter()
+            .filter(|(_, url)| url != self.node.url())
+            .filter_map(|(_, url)| Client::with_options(&url, &self.options).ok())
+    }
+
+    /// The names and URLs of the running nodes. It reads the description again, because nodes restart during a watch.
+    fn running(&self) -> Vec<(String, String)> {
+        let Some(mut network) = self.network.clone() else { return Vec::new() };
+        // The network may have been deleted.
+        if network.refresh().is_err() {
+            return Vec::new();
+        }
+        let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
+        running.map(|node| (node.name.clone(), node.rpc.clone())).collect()
     }
 
     /// Asks the node and, where it does not host what the question is about, one that does.
@@ -89,13 +98,15 @@ impl Contact {
         question: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
         let mut best = self.answer(&question).await;
+        if usefulness(&best) == Usefulness::Final {
+            return best;
+        }
         for other in self.others() {
-            if usefulness(&best) == Usefulness::Final {
-                break;
-            }
             let answer = question(&other).await;
-            if usefulness(&answer) > usefulness(&best) {
-                best = answer;
+            match usefulness(&answer) {
+                Usefulness::Final => return answer,
+                kind if kind > usefulness(&best) => best = answer,
+                _ => {}
             }
         }
         best
@@ -104,10 +115,8 @@ impl Contact {
     /// A running node that was not asked yet: first those that are named, then the others, of which one without a vote hosts
     /// every group.
     fn next_host(&self, named: &[String], asked: &[String]) -> Option<String> {
-        let network = self.network.as_ref()?;
-        let nodes = network.description().nodes.iter();
-        let left = nodes.filter(|node| !asked.contains(&node.rpc) && network.is_running(&node.name));
-        left.min_by_key(|node| !named.contains(&node.name)).map(|node| node.rpc.clone())
+        let left = self.running().into_iter().filter(|(_, url)| !asked.contains(url));
+        left.min_by_key(|(name, _)| !named.contains(name)).map(|(_, url)| url)
     }
 
     /// An answer that is no result, with the next step.
@@ -116,8 +125,9 @@ impl Contact {
         else {
             return failed(error);
         };
-        let stopped: Vec<&str> =
-            nodes.iter().map(String::as_str).filter(|name| !network.is_running(name)).collect();
+        let running = self.running();
+        let is_stopped = |name: &&str| running.iter().all(|(other, _)| other != name);
+        let stopped: Vec<&str> = nodes.iter().map(String::as_str).filter(is_stopped).collect();
         let add = format!("add a follower of all groups with `{}`", command(network.folder(), "testnet add"));
         let remedy = if stopped.is_empty() {
             format!(

@@ -75,7 +75,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
     let mut newest = TransactionState::Unknown;
     let hosts = Hosts { contact: Contact::find(context)?, request: &steps, order: None, positions: None };
     // Before the first line is printed, so that the incarnation is the one that the user saw.
-    let reverted = revert::watch(hosts.contact.node()).await;
+    let reverted = revert::watch(&hosts.contact).await?;
     let printing = print_until(None, None, &hosts, context, |news| {
         if let TransactionNews::Status(status) = &news {
             newest = status.status;

@@ -4,9 +4,10 @@ use crate::command::{feed, finish, run, text, witan};
 use crate::contracts::{SUPPLY, TOKEN, deployment, transfer};
 use crate::epochs::{govern, json, refusal};
 use crate::export::{export, verifies};
-use crate::network::{Testnet, binary, is_free, put, runtime};
+use crate::network::{Testnet, binary, is_free, put, runtime, signal};
 use crate::slots::Slot;
 use crate::wait::{require, until};
+use nix::sys::signal::Signal;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -176,6 +177,24 @@ fn a_revert_returns_a_running_network_to_its_saved_state() {
         }
         assert_eq!(json(&testnet, "testnet revert seeded").await["running"], serde_json::json!([]));
         assert_eq!(json(&testnet, "testnet saved").await[0]["label"], "seeded");
+    });
+}
+
+#[test]
+fn a_watch_of_a_transaction_learns_of_a_revert_from_another_node() {
+    runtime().block_on(async {
+        let slot = Slot::take();
+        let (testnet, _) = Testnet::up(&slot, &[]).await;
+        json(&testnet, "testnet save seeded").await;
+        let mut watch = testnet.command(&["tx", "watch", &format!("0x{}", "7".repeat(64))]).spawn().unwrap();
+        let mut statuses = BufReader::new(watch.stdout.as_mut().unwrap()).lines();
+        assert_eq!(statuses.next_line().await.unwrap().unwrap(), "unknown");
+        signal(watch.id().unwrap(), Signal::SIGSTOP);
+        json(&testnet, "testnet revert seeded").await;
+        json(&testnet, "testnet stop n0").await;
+        signal(watch.id().unwrap(), Signal::SIGCONT);
+        let said = finish(watch).await;
+        assert!(said.code == Some(1) && said.stderr.contains("revert or reset abandoned"), "{said:?}");
     });
 }
 

@@ -1419,6 +1419,8 @@ export type NodeStatus = {
   devnet: boolean;
   /** Every group that the node hosts. */
   groups: GroupStatus[];
+  /** The ID of a local network's run, which a revert or a reset changes. */
+  incarnation?: string | null;
   /** The name in its configuration or, for a validator, in genesis. */
   name?: string | null;
   /** Its network identity. */

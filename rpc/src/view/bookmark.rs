@@ -29,11 +29,6 @@ impl Generation {
         Generation { number, digest, incarnation: None }
     }
 
-    /// The run of the local network that it belongs to.
-    pub fn incarnation(self) -> Option<Incarnation> {
-        self.incarnation
-    }
-
     /// The same generation in any incarnation, for records that a revert restores along with the ledgers.
     #[must_use]
     pub fn without_incarnation(self) -> Generation {

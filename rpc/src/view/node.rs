@@ -1,6 +1,6 @@
 //! Answers about the node itself.
 
-use super::Finding;
+use super::{Finding, Incarnation};
 use crate::text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,10 @@ pub struct NodeStatus {
     #[serde(with = "text")]
     #[schemars(with = "ChainId")]
     pub chain: ChainId,
+    /// The ID of a local network's run, which a revert or a reset changes.
+    #[serde(with = "text::option", skip_serializing_if = "Option::is_none", default)]
+    #[schemars(with = "Option<String>")]
+    pub incarnation: Option<Incarnation>,
     /// Whether genesis allows fault injection and development accounts.
     pub devnet: bool,
     /// Whether transactions can be expected to commit here.

@@ -84,6 +84,22 @@ fn a_host_that_does_not_answer_yet_is_passed_over() {
 }
 
 #[test]
+fn a_host_that_started_after_the_command_is_asked() {
+    let folder = tempfile::tempdir().unwrap();
+    let network = split(folder.path(), &["n0", "n3"]);
+    let path = network.description_path();
+    let started = std::fs::read_to_string(&path).unwrap();
+    let mut stopped: serde_json::Value = serde_json::from_str(&started).unwrap();
+    stopped["nodes"][3]["pid"].take();
+    std::fs::write(&path, stopped.to_string()).unwrap();
+    let contact = Contact::find(&context(folder.path(), None, false)).unwrap();
+    let of_group_2 = |name: &str| if name == "n3" { Ok("a block".to_owned()) } else { refusal(2) };
+    assert_eq!(ask(&network, &contact, of_group_2).1, ["n0"]);
+    std::fs::write(&path, started).unwrap();
+    assert_eq!(ask(&network, &contact, of_group_2).1, ["n0", "n3"]);
+}
+
+#[test]
 fn only_stopped_members_are_suggested_when_every_running_node_lacks_the_group() {
     let error_with = |running: &[&str]| {
         let folder = tempfile::tempdir().unwrap();

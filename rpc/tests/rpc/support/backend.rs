@@ -70,6 +70,7 @@ impl Backend for FakeNode {
             node_id: NodeId(Hash([1; 32])),
             validator: Some(ValidatorIndex(0)),
             chain: ChainId(Hash([3; 32])),
+            incarnation: self.incarnation,
             devnet: true,
             ready: self.ready,
             reasons: self.health().reasons,

@@ -25,6 +25,7 @@ impl Diagnosis {
             node_id: self.ledgers.node,
             validator: self.ledgers.own_place(),
             chain: self.ledgers.chain,
+            incarnation: self.ledgers.incarnation,
             devnet: self.ledgers.genesis.devnet,
             ready,
             reasons,

@@ -399,6 +399,7 @@ impl Source for FakeNode {
             node_id: NodeId(Hash([1; 32])),
             validator: None,
             chain: world.genesis.chain(),
+            incarnation: None,
             devnet: true,
             ready: true,
             reasons: Vec::new(),
