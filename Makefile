@@ -16,7 +16,7 @@ FROM ?= 0.1.1
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-contracts sim-failover sim-moves sim-reads sim-recovery bench-moves bench-export bench test-engines retest lifecycle
 .PHONY: test-deb test-rollout bench-count bench-scale test-metering bench-contracts sim-three-phase sim-signers fuzz-parsers soak-features
-.PHONY: bench-all
+.PHONY: bench-all test-searches
 
 ## Builds target/release/witan.
 build: install
@@ -39,6 +39,10 @@ check test test-full: install
 ## The acceptance tests that the tiers run under one engine, under each of the five.
 test-engines: install
 	@$(RUN_TIER) $@
+
+## The long searches for planted faults, and the largest model of three-phase commit.
+test-searches: install
+	@$(RUN_TIER) $@ $(SUITES)
 
 ## Reruns what failed in any tier, with the same settings and seed.
 retest: install

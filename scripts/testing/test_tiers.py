@@ -54,11 +54,12 @@ class SelectionTest(unittest.TestCase):
         self.assertEqual(EXAMPLE.stale_patterns(TESTS), [])
         self.assertEqual(EXAMPLE.stale_patterns(["new slow"]), ["* slowest", "net::sim *"])
 
-    def test_the_full_tier_leaves_out_only_the_engine_matrix(self):
+    def test_the_full_tier_leaves_out_only_the_engine_matrix_and_the_searches(self):
         selection = Selection.parse(CONFIG.read_text())
         full = selection.tiers["test-full"]
         self.assertEqual((full.skip, full.sample), ([], 1))
-        self.assertCountEqual([*full.suites, "matrix"], selection.suites)
+        searches = selection.tiers["test-searches"].suites
+        self.assertCountEqual([*full.suites, "matrix", *searches], selection.suites)
 
 
 class RunTest(unittest.TestCase):
