@@ -3,6 +3,7 @@
 use crate::commands::remote::{connect, failed};
 use crate::context::Context;
 use crate::error::CliError;
+use std::iter::once;
 use witan_rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_testnet::local::{Network, command};
 
@@ -95,18 +96,19 @@ impl Contact {
     /// One that every node would give, or else the one that leaves the most hope.
     pub(crate) async fn answer_of_any<T>(
         &self,
+        search: Search<'_>,
         question: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let mut best = self.answer(&question).await;
-        if usefulness(&best) == Usefulness::Final {
-            return best;
-        }
-        for other in self.others() {
-            let answer = question(&other).await;
-            match usefulness(&answer) {
-                Usefulness::Final => return answer,
-                kind if kind > usefulness(&best) => best = answer,
-                _ => {}
+        let mut nodes: Vec<Client> = once(self.node.clone()).chain(self.others()).collect();
+        nodes.sort_by_key(|node| Some(node.url()) == search.suspect);
+        let mut best = question(nodes.first().unwrap_or(&self.node)).await;
+        for node in nodes.iter().skip(1) {
+            if search.usefulness(&best) == Usefulness::Final {
+                break;
+            }
+            let answer = question(node).await;
+            if search.usefulness(&answer) > search.usefulness(&best) {
+                best = answer;
             }
         }
         best
@@ -141,6 +143,15 @@ impl Contact {
     }
 }
 
+/// How [`Contact::answer_of_any`] chooses among the nodes.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Search<'a> {
+    /// The URL of a node that has just failed. It is asked last, because a frozen node costs a whole timeout.
+    pub(crate) suspect: Option<&'a str>,
+    /// Whether the caller can ask each group separately. A node that hosts only some groups may then still serve them.
+    pub(crate) may_split: bool,
+}
+
 /// The kinds of answers of one node, from the least to the most useful.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Usefulness {
@@ -148,16 +159,20 @@ enum Usefulness {
     NotHosted,
     Pruned,
     Retryable,
+    PartlyHosted,
     Final,
 }
 
-fn usefulness<T>(answer: &Result<T, ClientError>) -> Usefulness {
-    match answer {
-        Err(ClientError::Transport { .. }) => Usefulness::Down,
-        Err(ClientError::Rpc(RpcError::NotHosted { .. })) => Usefulness::NotHosted,
-        Err(ClientError::Rpc(RpcError::Pruned { .. })) => Usefulness::Pruned,
-        Err(ClientError::Rpc(error)) if error.retryable() => Usefulness::Retryable,
-        _ => Usefulness::Final,
+impl Search<'_> {
+    fn usefulness<T>(self, answer: &Result<T, ClientError>) -> Usefulness {
+        match answer {
+            Err(ClientError::Transport { .. }) => Usefulness::Down,
+            Err(ClientError::Rpc(RpcError::NotHosted { .. })) if self.may_split => Usefulness::PartlyHosted,
+            Err(ClientError::Rpc(RpcError::NotHosted { .. })) => Usefulness::NotHosted,
+            Err(ClientError::Rpc(RpcError::Pruned { .. })) => Usefulness::Pruned,
+            Err(ClientError::Rpc(error)) if error.retryable() => Usefulness::Retryable,
+            _ => Usefulness::Final,
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use feed::Feed;
 use futures::stream::{TryStreamExt as _, try_unfold};
 use hosts::Hosts;
 use positions::{Positions, Watch};
+use revert::Revert;
 use serde::Serialize;
 use serde_json::Value;
 use std::cell::RefCell;
@@ -75,7 +76,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
     let mut newest = TransactionState::Unknown;
     let hosts = Hosts { contact: Contact::find(context)?, request: &steps, order: None, positions: None };
     // Before the first line is printed, so that the incarnation is the one that the user saw.
-    let reverted = revert::watch(&hosts.contact).await?;
+    let revert = Revert::from_now(&hosts.contact).await?;
     let printing = print_until(None, None, &hosts, context, |news| {
         if let TransactionNews::Status(status) = &news {
             newest = status.status;
@@ -84,7 +85,11 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
     });
     tokio::select! {
         printed = printing => printed?,
-        () = reverted => return Err(CliError::failed(REVERTED)),
+        () = revert.happens() => return Err(CliError::failed(REVERTED)),
+    }
+    // The subscription may have resumed and ended between two polls.
+    if newest.is_final() && revert.has_happened().await {
+        return Err(CliError::failed(REVERTED));
     }
     // One that is not over yet was left by the user.
     match newest.is_final() && newest != TransactionState::Committed {
@@ -276,7 +281,7 @@ async fn print_all<S: Follow>(
     if group.is_some() || !hosts.is_elsewhere(&error) {
         return Err(failed(error));
     }
-    let feeds = Box::pin(hosts.split(from).await.map_err(failed)?).map_ok(|feed| {
+    let feeds = Box::pin(hosts.split(from, output).await.map_err(failed)?).map_ok(|feed| {
         Box::pin(try_unfold(feed, move |mut feed| async move {
             feed.next(output).await.map(|news| news.map(|news| (news, feed)))
         }))

@@ -2,13 +2,15 @@
 
 use crate::command::{finish, text};
 use crate::epochs::json;
-use crate::network::{Testnet, signal, tell_story};
+use crate::network::{DEADLINE, Testnet, signal, tell_story};
 use crate::slots::Slot;
 use crate::some_groups::keys;
-use crate::wait::{require, until};
+use crate::wait::{at_least, find, require, until};
 use nix::sys::signal::Signal;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Child;
 use witan_testnet::local::Spec;
 use witan_types::{EngineKind, GroupId};
 
@@ -110,10 +112,9 @@ async fn a_scan_goes_on_at_nodes_that_host_the_next_group(testnet: &mut Testnet)
     );
 }
 
-#[test]
-fn a_watch_leaves_the_only_host_of_all_shards_when_it_stops() {
-    let slot = Slot::take();
-    let spec = Spec {
+/// Five validators, of which only n0 hosts both shards.
+fn with_one_host_of_all(slot: &Slot) -> Spec {
+    Spec {
         engine: EngineKind::Raft,
         validators: 5,
         shards: 2,
@@ -121,8 +122,13 @@ fn a_watch_leaves_the_only_host_of_all_shards_when_it_stops() {
         permissioned: true,
         port_base: slot.port_base(),
         ..Spec::default()
-    };
-    tell_story(spec, async |testnet: &mut Testnet| {
+    }
+}
+
+#[test]
+fn a_watch_leaves_the_only_host_of_all_shards_when_it_stops() {
+    let slot = Slot::take();
+    tell_story(with_one_host_of_all(&slot), async |testnet: &mut Testnet| {
         let (keys, file) = (keys(testnet, "heard").await, testnet.path("positions.json"));
         let words = ["state", "watch", "heard/", "--positions", text(&file), "--limit", "4"];
         let watch = testnet.command(&words).spawn().unwrap();
@@ -139,5 +145,65 @@ fn a_watch_leaves_the_only_host_of_all_shards_when_it_stops() {
             let changes = said.stdout.lines().filter_map(|line| line.strip_prefix(&format!("{key} = ")));
             assert!(changes.map(|it| it.split(' ').next().unwrap()).eq(["before", "after"]), "{said:?}");
         }
+    });
+}
+
+async fn keep_few_blocks(testnet: &mut Testnet, node: &str) {
+    let home = testnet.network.node(node).unwrap().home.clone();
+    json(testnet, &format!("config set storage.keep_blocks=1 --home {}", text(&home))).await;
+    json(testnet, &format!("testnet restart {node}")).await;
+}
+
+/// Writes `key` in group 1, and then other keys until `nodes` have pruned its block.
+async fn put_and_prune(testnet: &Testnet, key: &str, filler: &str, nodes: &[&str]) {
+    let height = json(testnet, &format!("tx put {key} pruned")).await["height"].as_u64().unwrap();
+    for node in nodes {
+        until("the block is pruned", async || {
+            json(testnet, &format!("tx put {filler} filler")).await;
+            let groups = testnet.status(node).await.groups;
+            at_least(find(groups, |it| it.group == GroupId(1))?.oldest_height, height + 1)
+        })
+        .await;
+    }
+}
+
+async fn says(watch: &mut Child, note: &str) {
+    let mut lines = BufReader::new(watch.stderr.as_mut().unwrap()).lines();
+    let noted = async { while !lines.next_line().await.unwrap().unwrap().contains(note) {} };
+    tokio::time::timeout(DEADLINE, noted).await.unwrap_or_else(|_| panic!("the watch never said {note:?}"));
+}
+
+#[test]
+fn a_watch_resumes_past_pruned_hosts_or_says_what_it_waits_for() {
+    let slot = Slot::take();
+    let spec = Spec { max_tx_lifetime: Some(Duration::from_secs(5)), ..with_one_host_of_all(&slot) };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let ([key, _], [filler, _]) = (keys(testnet, "heard").await, keys(testnet, "filler").await);
+        let file = testnet.path("positions.json");
+        let words = ["state", "watch", "heard/", "--positions", text(&file), "--limit", "1"];
+        keep_few_blocks(testnet, "n0").await;
+        let watch = testnet.command(&words).spawn().unwrap();
+        until("the watch has started", async || require(file.exists(), "no file")).await;
+        signal(watch.id().unwrap(), Signal::SIGTERM);
+        finish(watch).await;
+        put_and_prune(testnet, &key, &filler, &["n0"]).await;
+        let said = testnet.run(&words).await;
+        assert!(said.code == Some(0) && said.stdout.starts_with(&format!("{key} = pruned")), "{said:?}");
+
+        // The watch is at n0, and has not read the blocks that the others prune.
+        let mut watch = testnet.command(&["chain", "blocks", "--follow", "--group", "1"]).spawn().unwrap();
+        for node in ["n1", "n2"] {
+            keep_few_blocks(testnet, node).await;
+        }
+        json(testnet, &format!("tx put {filler} seen")).await;
+        BufReader::new(watch.stdout.as_mut().unwrap()).lines().next_line().await.unwrap().unwrap();
+        signal(watch.id().unwrap(), Signal::SIGSTOP);
+        json(testnet, "testnet stop n0").await;
+        put_and_prune(testnet, &filler, &filler, &["n1", "n2"]).await;
+        signal(watch.id().unwrap(), Signal::SIGCONT);
+        says(&mut watch, "the running hosts have pruned the next block").await;
+
+        json(testnet, "testnet stop n1 n2").await;
+        says(&mut testnet.command(&words).spawn().unwrap(), "no running node serves group 1").await;
     });
 }

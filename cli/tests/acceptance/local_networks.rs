@@ -198,6 +198,32 @@ fn a_watch_of_a_transaction_learns_of_a_revert_from_another_node() {
     });
 }
 
+#[test]
+fn a_watch_of_a_transaction_does_not_take_its_outcome_from_a_reverted_chain() {
+    runtime().block_on(async {
+        let slot = Slot::take();
+        let (testnet, _) = Testnet::up(&slot, &["-n", "1"]).await;
+        json(&testnet, "testnet save without").await;
+        let id = json(&testnet, "tx put greeting hello").await["txId"].as_str().unwrap().to_owned();
+        json(&testnet, "testnet save with").await;
+        json(&testnet, "testnet revert without").await;
+        // Their polls are spread over one period, so that some resume before they ask for the incarnation.
+        let mut watches = Vec::new();
+        for _ in 0..8 {
+            let mut watch = testnet.command(&["tx", "watch", &id]).spawn().unwrap();
+            let mut statuses = BufReader::new(watch.stdout.as_mut().unwrap()).lines();
+            assert_eq!(statuses.next_line().await.unwrap().unwrap(), "unknown");
+            watches.push(watch);
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        json(&testnet, "testnet revert with").await;
+        for watch in watches {
+            let said = finish(watch).await;
+            assert!(said.code == Some(1) && said.stderr.contains("revert or reset abandoned"), "{said:?}");
+        }
+    });
+}
+
 fn is_gone(folder: &Path, description: &Description) -> bool {
     !folder.exists() && description.nodes.iter().flat_map(|node| node.ports).all(is_free)
 }

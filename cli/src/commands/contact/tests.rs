@@ -118,8 +118,8 @@ fn a_subscription_passes_over_nodes_that_are_behind_or_pruned() {
     let folder = tempfile::tempdir().unwrap();
     let network = split(folder.path(), &["n0", "n1", "n2", "n3"]);
     let contact = Contact::find(&context(folder.path(), None, false)).unwrap();
-    let best = |answers: [&str; 4]| {
-        let answer = block_on(contact.answer_of_any(async |client: &Client| {
+    let best_of = |search: Search<'_>, answers: [&str; 4]| {
+        let answer = block_on(contact.answer_of_any(search, async |client: &Client| {
             let node = network.description().nodes.iter().position(|node| node.rpc == client.url());
             Err(ClientError::Rpc(match answers[node.unwrap()] {
                 "FUTURE_HEIGHT" => RpcError::FutureHeight { height: 1 },
@@ -131,8 +131,16 @@ fn a_subscription_passes_over_nodes_that_are_behind_or_pruned() {
         }));
         answer.unwrap_or_else(|error| error.rpc().unwrap().reason().to_owned())
     };
+    let best = |answers| best_of(Search::default(), answers);
     assert_eq!(best(["PRUNED", "FUTURE_HEIGHT", "NOT_FOUND", "served"]), "served");
     assert_eq!(best(["NOT_FOUND", "PRUNED", "FUTURE_HEIGHT", "NOT_FOUND"]), "FUTURE_HEIGHT");
     assert_eq!(best(["NOT_FOUND", "NOT_FOUND", "PRUNED", "NOT_FOUND"]), "PRUNED");
     assert_eq!(best(["PRUNED", "ABANDONED", "served", "served"]), "ABANDONED");
+
+    let splitting = Search { may_split: true, suspect: None };
+    assert_eq!(best_of(splitting, ["NOT_FOUND", "PRUNED", "FUTURE_HEIGHT", "PRUNED"]), "NOT_FOUND");
+    assert_eq!(best_of(splitting, ["NOT_FOUND", "PRUNED", "NOT_FOUND", "served"]), "served");
+    let after_n0 = Search { may_split: false, suspect: Some(contact.node().url()) };
+    assert_eq!(best_of(after_n0, ["n0", "PRUNED", "n2", "n3"]), "n2");
+    assert_eq!(best_of(after_n0, ["n0", "PRUNED", "PRUNED", "PRUNED"]), "n0");
 }

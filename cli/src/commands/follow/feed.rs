@@ -35,7 +35,7 @@ impl<'a, S: Follow> Feed<'a, S> {
         group: Option<GroupId>,
         since: Option<Since>,
     ) -> Result<Feed<'a, S>, ClientError> {
-        let (node, following) = hosts.subscribe(group, since).await?;
+        let (node, following) = hosts.subscribe(group, since, None).await?;
         hosts.positions.iter().for_each(|it| it.begin(following.bookmarks()));
         let ordered = group.filter(|group| *group != GroupId::ROOT).zip(hosts.order.as_ref());
         Ok(Feed { hosts, group, node, following, ordered, held: None, cleared: 0 })
@@ -46,7 +46,7 @@ impl<'a, S: Follow> Feed<'a, S> {
     }
 
     pub(super) async fn next(&mut self, output: Output) -> Result<Option<S::News>, ClientError> {
-        let mut is_lost = false;
+        let (mut is_lost, mut is_pruned) = (false, false);
         loop {
             match self.next_from_any_host().await {
                 Err(error) if is_away(&error) => {
@@ -65,6 +65,15 @@ impl<'a, S: Follow> Feed<'a, S> {
                         if must_split || matches!(error.rpc(), Some(RpcError::Abandoned { .. })) {
                             return Err(error);
                         }
+                        // The node that is away may still have the blocks.
+                        if matches!(error.rpc(), Some(RpcError::Pruned { .. }))
+                            && !std::mem::replace(&mut is_pruned, true)
+                        {
+                            let url = self.node.url();
+                            output.note(&format!(
+                                "the running hosts have pruned the next block; waiting for {url}"
+                            ));
+                        }
                     }
                 }
                 next => return next,
@@ -74,7 +83,7 @@ impl<'a, S: Follow> Feed<'a, S> {
 
     async fn resubscribe(&mut self) -> Result<(), ClientError> {
         let since = Some(Since::Bookmarks(self.bookmarks()));
-        (self.node, self.following) = self.hosts.subscribe(self.group, since).await?;
+        (self.node, self.following) = self.hosts.subscribe(self.group, since, Some(self.node.url())).await?;
         Ok(())
     }
 

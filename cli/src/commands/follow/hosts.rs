@@ -4,8 +4,9 @@ use super::feed::Feed;
 use super::order::Order;
 use super::positions::Positions;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
-use crate::commands::contact::Contact;
+use crate::commands::contact::{Contact, Search};
 use crate::error::CliError;
+use crate::output::Output;
 use futures::stream::{self, FuturesUnordered, Stream, StreamExt as _};
 use std::cell::RefCell;
 use witan_rpc::client::{Follow, Following};
@@ -47,15 +48,17 @@ impl<'a, S: Follow> Hosts<'a, S> {
         }
     }
 
+    /// Subscribes at any node that can serve it, and at `suspect` only if no other can.
     pub(super) async fn subscribe(
         &self,
         group: Option<GroupId>,
         since: Option<Since>,
+        suspect: Option<&str>,
     ) -> Result<(Client, Following<S>), ClientError> {
         let at = async |node: &Client| {
             Ok((node.clone(), node.subscriber().await?.follow((self.request)(group, since.clone())).await?))
         };
-        self.contact.answer_of_any(at).await
+        self.contact.answer_of_any(Search { suspect, may_split: group.is_none() }, at).await
     }
 
     /// One feed for each group, including the shards that are added later. They start now, or continue `from` the positions
@@ -63,6 +66,7 @@ impl<'a, S: Follow> Hosts<'a, S> {
     pub(super) async fn split(
         &'a self,
         from: Option<Vec<Bookmark>>,
+        output: Output,
     ) -> Result<impl Stream<Item = Result<Feed<'a, S>, ClientError>>, ClientError> {
         let mut later: Vec<GroupId> = (0..).map(GroupId).take(MAX_GROUP_IDS).collect();
         let mut retired: Vec<GroupId> =
@@ -91,17 +95,27 @@ impl<'a, S: Follow> Hosts<'a, S> {
         let resumed = FuturesUnordered::new();
         for bookmark in from.into_iter().flatten() {
             if let Some(index) = later.iter().position(|group| *group == bookmark.group) {
-                resumed.push(self.once_hosted(later.remove(index), Since::Bookmarks(vec![bookmark])));
+                resumed.push(self.once_hosted(
+                    later.remove(index),
+                    Since::Bookmarks(vec![bookmark]),
+                    Some(output),
+                ));
             }
         }
-        let later = stream::iter(later).then(|group| self.once_hosted(group, Since::Height(1)));
+        let later = stream::iter(later).then(|group| self.once_hosted(group, Since::Height(1), None));
         Ok(stream::iter(opened).chain(stream::select(resumed, later)))
     }
 
-    /// Waits until a group exists, and subscribes to it.
-    async fn once_hosted(&'a self, group: GroupId, since: Since) -> Result<Feed<'a, S>, ClientError> {
+    /// Waits until a group exists, and subscribes to it. The first failure is noted in `output`.
+    async fn once_hosted(
+        &'a self,
+        group: GroupId,
+        since: Since,
+        mut output: Option<Output>,
+    ) -> Result<Feed<'a, S>, ClientError> {
         loop {
-            let moves = self.contact.answer_of_any(async |node: &Client| node.moves().await).await;
+            let moves =
+                self.contact.answer_of_any(Search::default(), async |node: &Client| node.moves().await).await;
             if let Some(moves) = moves.ok().filter(|it| group < it.next_group) {
                 let is_retired =
                     moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
@@ -112,6 +126,9 @@ impl<'a, S: Follow> Hosts<'a, S> {
                     Err(error) if is_away(&error) => {}
                     opened => return opened,
                 }
+            }
+            if let Some(output) = output.take() {
+                output.note(&format!("no running node serves group {group}; retrying until a host answers"));
             }
             tokio::time::sleep(PAUSE).await;
         }
