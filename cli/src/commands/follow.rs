@@ -266,22 +266,22 @@ async fn print_all<S: Follow>(
     mut print: impl FnMut(S::News) -> Result<bool, CliError>,
 ) -> Result<(), CliError> {
     let (output, failed) = (context.output, |error| hosts.failed(error));
-    let (error, from) = match Feed::open(hosts, group, None).await {
+    let (error, from, former) = match Feed::open(hosts, group, None, None).await {
         Ok(mut feed) => loop {
             let goes_on = match feed.next(output).await {
                 Ok(news) => news.map_or(Ok(false), &mut print)?,
-                Err(error) => break (error, Some(feed.bookmarks())),
+                Err(error) => break (error, Some(feed.bookmarks()), Some(feed.node().clone())),
             };
             if !goes_on {
                 return Ok(());
             }
         },
-        Err(error) => (error, hosts.requested_start()),
+        Err(error) => (error, hosts.requested_start(), None),
     };
     if group.is_some() || !hosts.is_elsewhere(&error) {
         return Err(failed(error));
     }
-    let feeds = Box::pin(hosts.split(from, output).await.map_err(failed)?).map_ok(|feed| {
+    let feeds = Box::pin(hosts.split(from, former, output).await.map_err(failed)?).map_ok(|feed| {
         Box::pin(try_unfold(feed, move |mut feed| async move {
             feed.next(output).await.map(|news| news.map(|news| (news, feed)))
         }))

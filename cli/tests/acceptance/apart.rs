@@ -176,7 +176,7 @@ async fn says(watch: &mut Child, note: &str) {
 #[test]
 fn a_watch_resumes_past_pruned_hosts_or_says_what_it_waits_for() {
     let slot = Slot::take();
-    let spec = Spec { max_tx_lifetime: Some(Duration::from_secs(5)), ..with_one_host_of_all(&slot) };
+    let spec = Spec { max_tx_lifetime: Some(Duration::from_secs(8)), ..with_one_host_of_all(&slot) };
     tell_story(spec, async |testnet: &mut Testnet| {
         let ([key, _], [filler, _]) = (keys(testnet, "heard").await, keys(testnet, "filler").await);
         let file = testnet.path("positions.json");
@@ -190,18 +190,32 @@ fn a_watch_resumes_past_pruned_hosts_or_says_what_it_waits_for() {
         let said = testnet.run(&words).await;
         assert!(said.code == Some(0) && said.stdout.starts_with(&format!("{key} = pruned")), "{said:?}");
 
-        // The watch is at n0, and has not read the blocks that the others prune.
-        let mut watch = testnet.command(&["chain", "blocks", "--follow", "--group", "1"]).spawn().unwrap();
+        // Both watches are at n0, and do not read the blocks that the others prune.
+        let mut watches =
+            [&["chain", "blocks", "--follow", "--group", "1"][..], &["state", "watch", "filler/"]]
+                .map(|words| testnet.command(words).spawn().unwrap());
         for node in ["n1", "n2"] {
             keep_few_blocks(testnet, node).await;
         }
-        json(testnet, &format!("tx put {filler} seen")).await;
-        BufReader::new(watch.stdout.as_mut().unwrap()).lines().next_line().await.unwrap().unwrap();
-        signal(watch.id().unwrap(), Signal::SIGSTOP);
+        for watch in &mut watches {
+            let mut lines = BufReader::new(watch.stdout.as_mut().unwrap()).lines();
+            let writing = async {
+                loop {
+                    json(testnet, &format!("tx put {filler} seen")).await;
+                }
+            };
+            tokio::select! {
+                line = lines.next_line() => assert!(line.unwrap().is_some()),
+                () = writing => {}
+            }
+        }
+        watches.iter().for_each(|watch| signal(watch.id().unwrap(), Signal::SIGSTOP));
         json(testnet, "testnet stop n0").await;
         put_and_prune(testnet, &filler, &filler, &["n1", "n2"]).await;
-        signal(watch.id().unwrap(), Signal::SIGCONT);
-        says(&mut watch, "the running hosts have pruned the next block").await;
+        for watch in &mut watches {
+            signal(watch.id().unwrap(), Signal::SIGCONT);
+            says(watch, "the running hosts have pruned the next block").await;
+        }
 
         json(testnet, "testnet stop n1 n2").await;
         says(&mut testnet.command(&words).spawn().unwrap(), "no running node serves group 1").await;

@@ -1,6 +1,6 @@
 //! The events of one subscription, across outages of its node and changes of its hosts.
 
-use super::hosts::Hosts;
+use super::hosts::{Hosts, waiting_for};
 use super::order::Order;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
 use crate::output::Output;
@@ -34,11 +34,16 @@ impl<'a, S: Follow> Feed<'a, S> {
         hosts: &'a Hosts<'a, S>,
         group: Option<GroupId>,
         since: Option<Since>,
+        suspect: Option<&str>,
     ) -> Result<Feed<'a, S>, ClientError> {
-        let (node, following) = hosts.subscribe(group, since, None).await?;
+        let (node, following) = hosts.subscribe(group, since, suspect).await?;
         hosts.positions.iter().for_each(|it| it.begin(following.bookmarks()));
         let ordered = group.filter(|group| *group != GroupId::ROOT).zip(hosts.order.as_ref());
         Ok(Feed { hosts, group, node, following, ordered, held: None, cleared: 0 })
+    }
+
+    pub(super) fn node(&self) -> &Client {
+        &self.node
     }
 
     pub(super) fn bookmarks(&self) -> Vec<Bookmark> {
@@ -69,10 +74,7 @@ impl<'a, S: Follow> Feed<'a, S> {
                         if matches!(error.rpc(), Some(RpcError::Pruned { .. }))
                             && !std::mem::replace(&mut is_pruned, true)
                         {
-                            let url = self.node.url();
-                            output.note(&format!(
-                                "the running hosts have pruned the next block; waiting for {url}"
-                            ));
+                            output.note(&waiting_for(&self.node));
                         }
                     }
                 }

@@ -62,10 +62,11 @@ impl<'a, S: Follow> Hosts<'a, S> {
     }
 
     /// One feed for each group, including the shards that are added later. They start now, or continue `from` the positions
-    /// of a subscription to all groups.
+    /// of a subscription to all groups, which the `former` node served.
     pub(super) async fn split(
         &'a self,
         from: Option<Vec<Bookmark>>,
+        former: Option<Client>,
         output: Output,
     ) -> Result<impl Stream<Item = Result<Feed<'a, S>, ClientError>>, ClientError> {
         let mut later: Vec<GroupId> = (0..).map(GroupId).take(MAX_GROUP_IDS).collect();
@@ -78,7 +79,7 @@ impl<'a, S: Follow> Hosts<'a, S> {
             let shards = self.contact.node().shards().await?;
             for group in later.iter().copied().take_while(|group| *group < first_new) {
                 if group == GroupId::ROOT || shards.iter().any(|it| it.group == group) {
-                    opened.push(Ok(Feed::open(self, Some(group), None).await?));
+                    opened.push(Ok(Feed::open(self, Some(group), None, None).await?));
                 } else {
                     retired.push(group);
                     let end = Position { group, height: 0, index: 0 }.ended();
@@ -98,11 +99,12 @@ impl<'a, S: Follow> Hosts<'a, S> {
                 resumed.push(self.once_hosted(
                     later.remove(index),
                     Since::Bookmarks(vec![bookmark]),
+                    former.clone(),
                     Some(output),
                 ));
             }
         }
-        let later = stream::iter(later).then(|group| self.once_hosted(group, Since::Height(1), None));
+        let later = stream::iter(later).then(|group| self.once_hosted(group, Since::Height(1), None, None));
         Ok(stream::iter(opened).chain(stream::select(resumed, later)))
     }
 
@@ -111,28 +113,44 @@ impl<'a, S: Follow> Hosts<'a, S> {
         &'a self,
         group: GroupId,
         since: Since,
+        mut former: Option<Client>,
         mut output: Option<Output>,
     ) -> Result<Feed<'a, S>, ClientError> {
         loop {
-            let moves =
-                self.contact.answer_of_any(Search::default(), async |node: &Client| node.moves().await).await;
+            let suspect = former.as_ref().map(Client::url);
+            let search = Search { suspect, may_split: false };
+            let moves = self.contact.answer_of_any(search, async |node: &Client| node.moves().await).await;
+            let mut note = format!("no running node serves group {group}; retrying until a host answers");
             if let Some(moves) = moves.ok().filter(|it| group < it.next_group) {
                 let is_retired =
                     moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
-                match Feed::open(self, Some(group), Some(since.clone())).await {
+                match (Feed::open(self, Some(group), Some(since.clone()), suspect).await, &former) {
                     // Its hosts are down, or have not heard of it yet.
-                    Err(ClientError::Rpc(RpcError::NotHosted { .. } | RpcError::NotFound { .. }))
+                    (Err(ClientError::Rpc(RpcError::NotHosted { .. } | RpcError::NotFound { .. })), _)
                         if !is_retired => {}
-                    Err(error) if is_away(&error) => {}
-                    opened => return opened,
+                    (Err(error), _) if is_away(&error) => {}
+                    (Err(ClientError::Rpc(RpcError::Pruned { .. })), Some(node)) => {
+                        if !node.status().await.is_err_and(|error| is_away(&error)) {
+                            // It may have returned since it was asked.
+                            former = None;
+                            continue;
+                        }
+                        note = waiting_for(node);
+                    }
+                    (opened, _) => return opened,
                 }
             }
             if let Some(output) = output.take() {
-                output.note(&format!("no running node serves group {group}; retrying until a host answers"));
+                output.note(&note);
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
+}
+
+/// The note that only a node that is away may still have the next block.
+pub(super) fn waiting_for(node: &Client) -> String {
+    format!("the running hosts have pruned the next block; waiting for {}", node.url())
 }
 
 /// The ID of the next shard to be added.
