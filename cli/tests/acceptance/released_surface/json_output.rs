@@ -12,8 +12,9 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Child;
 
 /// Commands that accept the global `--json` and print no JSON result, with the reason.
-const WITHOUT_JSON: [(&str, &str); 2] = [
+const WITHOUT_JSON: [(&str, &str); 3] = [
     ("start", "runs a node until it is stopped, and only logs"),
+    ("signer start", "runs a signer until it is stopped, and only logs"),
     ("completions", "prints a shell script, with or without --json"),
 ];
 
