@@ -11,10 +11,11 @@ use std::fs;
 /// One line per case: its digest, the path of its file and, if the file holds several, its name.
 const LIST: &str = "compat/vector-digests.txt";
 /// For each release: its commit, how many lines the list had, and their digest. Regenerating the list cannot hide a change.
-const RELEASES: [(&str, usize, &str); 3] = [
+const RELEASES: [(&str, usize, &str); 4] = [
     ("e8f7685", 229, "a6affe6f57092b9a155497e801c487810c43089c47fcc0283f7c31d25a65fa0b"),
     ("c0e00f1", 338, "abdb37a0a4b75b7c7512500f6316aec78a90aa05b69971aa8a82cece723d6b0f"),
     ("26b18b2", 488, "c7054db411f6db984a6d7e71246e7a9d787f8ec5b8d840603042afa4bc75d656"),
+    ("3cc33c7", 510, "6a782a839e5899c39317a8ce22c366f7c66cd05b78d1fbc41374dbdeecbcf1b9"),
 ];
 const ADVICE: &str = "Vectors are append-only: see \"Changing a format\" in CONTRIBUTING.md.";
 
