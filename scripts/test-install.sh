@@ -7,10 +7,11 @@ set -eu
 checkout=$(realpath "$(dirname "$0")/..")
 build=$(realpath "$1")
 cd "$checkout"
-# Its own folder, because the packages are built with other features than the workspace. The fuzz targets include
-# files of other crates, and so are no package.
+# Its own folder, because the packages are built with other features than the workspace. The test programs are
+# never published, and include files of other crates.
 CARGO_TARGET_DIR=$build/packaged CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false \
-    cargo package --locked --workspace --exclude witan-fuzz --no-metadata
+    cargo package --locked --workspace --no-metadata \
+    --exclude witan-fuzz --exclude witan-lifecycle --exclude witan-released-program --exclude witan-tidy
 
 folder=$(mktemp -d)
 witan=$folder/installed/bin/witan
