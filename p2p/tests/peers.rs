@@ -242,9 +242,9 @@ async fn a_permissioned_network_refuses_whoever_is_not_listed() {
     validator.disconnected(id(5)).await;
 }
 
-#[tokio::test]
-async fn a_peer_with_a_bad_score_is_disconnected_and_refused_for_a_time() {
-    let limits = Limits { ban: Duration::from_millis(300), ..Limits::default() };
+/// Returns a node, and a peer that it has banned and that keeps dialling it.
+async fn with_a_banned_peer(ban: Duration) -> (Node, Node) {
+    let limits = Limits { ban, ..Limits::default() };
     let mut node = Node::start(NetworkConfig { limits, ..config(1, &[1]) });
     let mut culprit = Node::start(NetworkConfig { peers: vec![node.address()], ..config(5, &[1]) });
     node.connected(id(5)).await;
@@ -253,11 +253,27 @@ async fn a_peer_with_a_bad_score_is_disconnected_and_refused_for_a_time() {
     node.network.report(id(5), Misbehaviour::Forged);
     culprit.disconnected(id(1)).await;
     node.disconnected(id(5)).await;
-    // It tries again until the ban is over.
+    (node, culprit)
+}
+
+#[tokio::test]
+async fn a_peer_with_a_bad_score_is_disconnected_and_refused() {
+    let (node, _culprit) = with_a_banned_peer(Duration::from_secs(3600)).await;
+    within("a refusal", async {
+        while node.network.counters().connections_refused == 0 {
+            tokio::task::yield_now().await;
+        }
+    })
+    .await;
+    assert!(node.network.peers().is_empty());
+}
+
+#[tokio::test]
+async fn a_banned_peer_is_admitted_when_its_ban_ends() {
+    let (mut node, _culprit) = with_a_banned_peer(Duration::from_millis(300)).await;
     node.connected(id(5)).await;
     let counters = node.network.counters();
     assert_eq!((counters.bans, counters.misbehaviours), (1, 2));
-    assert!(counters.connections_refused > 0, "the ban was never felt");
 }
 
 #[tokio::test]

@@ -75,10 +75,14 @@ async fn a_quorum_goes_on_without_a_fourth_that_comes_back(testnet: &mut Testnet
 
 async fn a_liar_changes_nothing_and_is_accused(testnet: &mut Testnet) {
     assert!(moved(&rehearsed(testnet, "byzantine n2 equivocate").await));
+    // Only some of its lies reach n0 in both versions, so it lies for as long as that takes.
+    assert_eq!(fault(testnet, "byzantine n2 equivocate").await.code, Some(0));
     until("n2 is accused", async || {
+        testnet.put("n0", "load", "value").await;
         find(testnet.client("n0").evidence(10, None).await?.items, |item| item.name == "n2")
     })
     .await;
+    assert_eq!(fault(testnet, "heal").await.code, Some(0));
     assert_eq!(testnet.finding("n0", "ACCUSED").await.nodes, ["n2"]);
 }
 

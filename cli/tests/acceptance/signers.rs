@@ -3,10 +3,9 @@
 use crate::command::{finish, run, text, witan};
 use crate::network::{DEADLINE, Testnet, put, runtime, signal};
 use crate::slots::Slot;
-use crate::wait::{at_least, require, satisfying, until};
+use crate::wait::{require, satisfying, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use std::time::Duration;
 use witan_rpc::Wait;
 use witan_testnet::local::Spec;
 use witan_types::EngineKind;
@@ -36,46 +35,49 @@ async fn cannot_sign(testnet: &Testnet, node: &str, cause: &str) {
     .await;
 }
 
-async fn evidence(testnet: &Testnet) -> usize {
-    let mut count = 0;
-    for node in ["n0", "n1", "n2"] {
-        count += testnet.client(node).evidence(10, None).await.unwrap().items.len();
+/// Makes the first view outlast the test, so that the witness is still in it when the second proposal arrives.
+fn without_view_changes(testnet: &mut Testnet) {
+    let mut genesis = testnet.network.genesis().unwrap();
+    (genesis.parameters.base_timeout_ms, genesis.parameters.max_timeout_ms) = (3_600_000, 3_600_000);
+    let homes = testnet.network.description().nodes.iter().map(|node| node.home.join("genesis.json"));
+    for path in homes.chain([testnet.network.genesis_path()]) {
+        std::fs::write(path, serde_json::to_string(&genesis).unwrap()).unwrap();
     }
-    count
+    let path = testnet.network.description_path();
+    let mut description: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    description["chain"] = genesis.chain().to_string().into();
+    std::fs::write(path, description.to_string()).unwrap();
+    testnet.network.refresh().unwrap();
 }
 
-/// Gives each copy of n3 another transaction, so that they propose different blocks.
-async fn load_twins(testnet: &Testnet) {
-    for node in ["n3", "n3-twin"] {
-        let transaction = testnet.signed(vec![put(node, "value")]);
-        testnet.client(node).submit(&transaction, Wait::Accepted, DEADLINE).await.ok();
-    }
-    tokio::time::sleep(Duration::from_millis(20)).await;
-}
-
-/// Runs a second copy of n3 that all nodes hear, until it has tried to equivocate. Returns the number of accusations.
+/// Has two copies of the first leader propose the first block to one witness. Returns the number of accusations.
+///
+/// The other validators are down. Without a quorum, both copies stay in the same view at the same height, and their
+/// blocks differ in their times.
 async fn accusations_of_twins(engine: EngineKind, has_signer: bool) -> usize {
+    let (leader, witness) = (if engine == EngineKind::HotStuff { "n1" } else { "n0" }, "n3");
     let slot = Slot::take();
     let mut testnet = Testnet::make(Spec { engine, port_base: slot.port_base(), ..Spec::default() });
+    without_view_changes(&mut testnet);
     if has_signer {
-        testnet.network.move_keys_to_signers(&["n3".into()]).await.unwrap();
+        testnet.network.move_keys_to_signers(&[leader.into()]).await.unwrap();
     }
-    testnet.network.start_all().unwrap();
-    testnet.network.wait_ready(DEADLINE).await.unwrap();
-    testnet.network.start_twin("n3", &["n0", "n1", "n2"].map(String::from)).unwrap();
-    testnet.network.wait_answering(&["n3-twin".into()], DEADLINE).await.unwrap();
-    let log = testnet.network.node("n3").unwrap().key_home().join("signer.log");
-    until("the twins contradict each other", async || {
-        load_twins(&testnet).await;
-        match has_signer {
-            true => require(std::fs::read_to_string(&log)?.contains("refused a statement"), "no refusal"),
-            false => at_least(evidence(&testnet).await, 1),
-        }
+    // A leader sends its proposal when it starts, so the witness must be listening by then.
+    for node in [witness, leader] {
+        // With a twin's marker, a new validator signs without hearing from a quorum first.
+        std::fs::write(testnet.network.node(node).unwrap().home.join("TWIN"), "").unwrap();
+        testnet.network.start(node).unwrap();
+        testnet.network.wait_answering(&[node.into()], DEADLINE).await.unwrap();
+    }
+    let twin = testnet.network.start_twin(leader, &[witness.into()]).unwrap();
+    let log = testnet.network.node(leader).unwrap().key_home().join("signer.log");
+    let accusations = until("the twins contradict each other", async || {
+        let is_refused = has_signer && std::fs::read_to_string(&log)?.contains("refused a statement");
+        let accusations = testnet.client(witness).evidence(10, None).await?.items.len();
+        satisfying(accusations, |count| is_refused || *count > 0)
     })
     .await;
-    testnet.network.stop_twin("n3-twin").await.unwrap();
-    testnet.goes_on("the twin's end").await;
-    let accusations = evidence(&testnet).await;
+    testnet.network.stop_twin(&twin.name).await.unwrap();
     testnet.network.down().await.unwrap();
     accusations
 }

@@ -1,9 +1,10 @@
 //! Named tokens and the reload of `rpc.auth`, on a running node.
 
 use crate::command::{Said, finish, run, text, witan};
-use crate::network::{DEADLINE, Testnet, put, tell_story};
+use crate::network::{DEADLINE, Testnet, put, signal, tell_story};
 use crate::slots::Slot;
 use crate::wait::{require_eq, satisfying, until};
+use nix::sys::signal::Signal;
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -156,7 +157,10 @@ fn a_fault_whose_token_is_revoked_gets_no_verdict() {
         std::fs::write(testnet.path("shop.token"), &added.stdout).unwrap();
         let fault = command(testnet, "testnet fault kill n0 --for 5s").spawn().unwrap();
         until("n0 is killed", async || require_eq(testnet.network.is_running("n0"), false)).await;
+        // The fault must not end before the revocation.
+        signal(fault.id().unwrap(), Signal::SIGSTOP);
         token(home, &["revoke", "shop"]).await.json();
+        signal(fault.id().unwrap(), Signal::SIGCONT);
         let said = finish(fault).await;
         assert!(said.code == Some(1) && said.stdout.is_empty(), "{said:?}");
         assert!(said.stderr.contains("bearer token"), "{said:?}");

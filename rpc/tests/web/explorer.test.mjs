@@ -521,6 +521,12 @@ test("a genesis of another chain than the node says is refused", async () => {
   await page.locator('[data-testid="proof"][data-verdict="refused"]').getByText("WRONG_CHAIN").waitFor();
 });
 
+/** Waits until the page has sampled the heights at or after this time. Its verdict rests on those samples alone. */
+function sampledAfter(timeMs) {
+  const latest = async (module) => (await import(module)).experiment.get().samples.at(-1)?.atMs;
+  return until("the page samples the heights", () => page.evaluate(latest, "/ui/lib/experiment.js"), (atMs) => atMs >= timeMs);
+}
+
 test("a fault is made and healed by button, and the verdict is as expected", async () => {
   await go("faults");
   await at("expect-isolate").getByText("continues").first().waitFor();
@@ -529,7 +535,9 @@ test("a fault is made and healed by button, and the verdict is as expected", asy
   await shown("heal");
   assert.equal((await client.call("fault_list")).items.length, 1);
   // The others go on, and the page's node learns of nothing: as far as it takes for that to be seen.
+  await sampledAfter(Date.now() + 1500);
   await moreBlocks(4);
+  await sampledAfter(Date.now());
   assert.doesNotMatch(await at("expect-isolate").textContent(), /halts/, "theory stays what it was before");
   await picture("fault-staged");
   await at("heal").click();
@@ -553,7 +561,9 @@ test("a verdict can be that it is not as expected", async () => {
   await at("stage-isolate").click();
   await shown("heal");
   // The page ignores the blocks of the first 1.5 seconds.
+  await sampledAfter(Date.now() + 1500);
   await moreBlocks(5);
+  await sampledAfter(Date.now());
   await at("heal").click();
   await page.locator('[data-testid="verdict"]').waitFor();
   assert.equal(await at("verdict").getAttribute("data-verdict"), "bad", await at("findings").textContent());
