@@ -20,6 +20,7 @@ mod faults;
 mod lease;
 mod membership;
 mod options;
+mod raw;
 mod subscriber;
 mod tls;
 mod transport;
@@ -53,8 +54,6 @@ use crate::view::{
     SealView, ShardView, SimulationView, SlotView, StateValue, TransactionPage, TransactionState,
     TxStatusView, ValidatorSetView, VersionView,
 };
-use jsonrpsee::core::traits::ToRpcParams;
-use serde_json::value::RawValue;
 use std::sync::Arc;
 use std::time::Duration;
 use transport::{Connector, Http};
@@ -144,15 +143,6 @@ pub struct Client {
     http: Arc<Http>,
 }
 
-/// Parameters by name.
-struct Named<'a, M>(&'a M);
-
-impl<M: Method> ToRpcParams for Named<'_, M> {
-    fn to_rpc_params(self) -> Result<Option<Box<RawValue>>, serde_json::Error> {
-        serde_json::value::to_raw_value(self.0).map(Some)
-    }
-}
-
 type Answer<T> = Result<T, ClientError>;
 
 impl Client {
@@ -216,7 +206,7 @@ impl Client {
     /// # Errors
     /// The node's error, or why there is no answer.
     pub async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
-        self.http.call(request).await
+        raw::decode::<M>(self.http.call(M::NAME, raw::Parameters::of(request)?).await)
     }
 }
 

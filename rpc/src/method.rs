@@ -30,6 +30,12 @@ pub trait Method: Serialize + Sized {
 
     /// Describes the method; the generator collects the schemas of what it takes and answers.
     fn describe(generator: &mut SchemaGenerator) -> MethodDescription;
+
+    /// Parses an answer. This crate's methods repeat the default, so that callers link their parser instead of compiling it.
+    #[doc(hidden)]
+    fn decode_answer(json: &str) -> serde_json::Result<Self::Answer> {
+        serde_json::from_str(json)
+    }
 }
 
 /// A method, as documents show it.
@@ -90,6 +96,10 @@ macro_rules! request {
             fn read(arguments: &$crate::method::Arguments<'_>) -> Result<Self, $crate::error::RpcError> {
                 let _ = arguments;
                 Ok($request { $($field: arguments.take($wire)?,)* })
+            }
+
+            fn decode_answer(json: &str) -> serde_json::Result<$answer> {
+                serde_json::from_str(json)
             }
 
             fn describe(generator: &mut schemars::SchemaGenerator) -> $crate::method::MethodDescription {

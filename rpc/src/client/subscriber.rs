@@ -1,7 +1,8 @@
 //! The typed client of subscriptions, over WebSocket.
 
+use super::raw::{self, Call, Parameters};
 use super::transport::Connector;
-use super::{Answer, ClientError, ClientOptions, Named, failure};
+use super::{Answer, ClientError, ClientOptions, failure};
 use crate::error::{ErrorView, RpcError};
 use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
@@ -180,8 +181,14 @@ impl Subscriber {
     /// # Errors
     /// The node's error, or why there is no answer.
     pub async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
-        let answer = self.socket().await?.request(M::NAME, Named(request)).await;
-        answer.map_err(|error| failure::of_call(error, M::NAME, &self.connector.endpoint))
+        raw::decode::<M>(self.call_raw(M::NAME, Parameters::of(request)?).await)
+    }
+
+    fn call_raw(&self, method: &'static str, parameters: Parameters) -> Call<'_> {
+        Box::pin(async move {
+            let answer = self.socket().await?.request(method, parameters).await;
+            answer.map_err(|error| failure::of_call(error, method, &self.connector.endpoint))
+        })
     }
 
     /// Starts any subscription of the table. One that reads chains and names no place begins with the next block.

@@ -2,12 +2,13 @@
 
 use super::endpoint::Endpoint;
 use super::failure::{self, is_wrong_path};
-use super::{Answer, ClientOptions, MAX_BYTES, Named, TrustRoots};
-use crate::method::Method;
+use super::raw::{Call, Parameters};
+use super::{Answer, ClientOptions, MAX_BYTES, TrustRoots};
 use jsonrpsee::core::client::{ClientT as _, Error as TransportError};
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use jsonrpsee_ws_client::{PingConfig, WsClient, WsClientBuilder};
 use rustls::pki_types::ServerName;
+use serde_json::value::RawValue;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -106,18 +107,23 @@ impl Http {
         Ok(Http { connector, given, fallback, prefers_fallback: AtomicBool::new(false) })
     }
 
-    pub(super) async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
-        let failed = |error| failure::of_call(error, M::NAME, &self.connector.endpoint);
+    pub(super) fn call(&self, method: &'static str, parameters: Parameters) -> Call<'_> {
+        Box::pin(self.call_either_path(method, parameters))
+    }
+
+    async fn call_either_path(&self, method: &'static str, parameters: Parameters) -> Answer<Box<RawValue>> {
+        let failed = |error| failure::of_call(error, method, &self.connector.endpoint);
         let prefers_fallback = self.prefers_fallback.load(Ordering::Relaxed);
         let (first, second) = match &self.fallback {
             Some(fallback) if prefers_fallback => (fallback, Some(&self.given)),
             fallback => (&self.given, fallback.as_ref()),
         };
-        let (error, second) = match (first.request(M::NAME, Named(request)).await, second) {
-            (Err(error), Some(second)) if is_wrong_path(&error) => (error, second),
-            (answer, _) => return answer.map_err(failed),
+        let Some(second) = second else { return first.request(method, parameters).await.map_err(failed) };
+        let error = match first.request(method, parameters.clone()).await {
+            Err(error) if is_wrong_path(&error) => error,
+            answer => return answer.map_err(failed),
         };
-        match second.request(M::NAME, Named(request)).await {
+        match second.request(method, parameters).await {
             Err(again) if is_wrong_path(&again) => Err(failed(error)),
             answer => {
                 self.prefers_fallback.store(!prefers_fallback, Ordering::Relaxed);
