@@ -24,7 +24,7 @@ fn commit() -> Option<String> {
 
 fn main() {
     println!("cargo::rerun-if-env-changed=SOURCE_COMMIT");
-    // A development build would otherwise be recompiled after every commit.
+    // A development build would otherwise be recompiled after every commit. `profile.rs` looks for this text.
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     let commit = if is_release { commit() } else { Some("not recorded in a development build".into()) };
     println!("cargo::rustc-env=BUILD_COMMIT={}", commit.as_deref().unwrap_or("unknown"));

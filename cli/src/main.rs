@@ -1,84 +1,10 @@
-//! `witan`: the one binary. Each command is a module of [`commands`]; this file reads the command line, runs the
-//! command and turns its result into an exit code: 0 ok, 1 error, 2 usage.
+//! The `witan` binary. Its code is a library, which cargo can compile before the dependencies have their machine code.
 
-mod commands;
-mod context;
-mod error;
-mod files;
-mod output;
-mod owner;
-#[cfg(test)]
-mod released_surface;
-
-use error::CliError;
-use output::Output;
-use std::ffi::OsString;
-use std::process::ExitCode;
-use std::time::Duration;
-
-/// How long a failed node waits for its error to be written.
-const NODE_ERROR_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A node allocates for every message and every key it touches; this allocator does so cheaply, and uses large buffers
-/// again instead of asking the system for fresh ones.
+/// See docs/decisions/0041-jemalloc.md.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-fn main() -> ExitCode {
-    let words: Vec<OsString> = std::env::args_os().collect();
-    if words.get(1).is_some_and(|word| word == commands::lock::watchdog::FLAG) {
-        return ExitCode::from(report(Output::new(false), commands::lock::watchdog::run()));
-    }
-    let code = match commands::Cli::read(words.iter().cloned()) {
-        Ok(cli) => {
-            let is_node = matches!(cli.command, commands::Command::Start(_));
-            let mut context = context::Context::new(cli.global);
-            if is_node {
-                context.output = context.output.of_node();
-            }
-            context.output.warn_all(&cli.warnings);
-            let result = owner::run(cli.command, cli.home.as_deref(), &context);
-            if is_node {
-                exit_node(context.output, result);
-            }
-            report(context.output, result)
-        }
-        Err(error) if commands::wants_json(&words, &error) => {
-            report(Output::new(true), Err(commands::misuse(&error)))
-        }
-        Err(error) => error.exit(),
-    };
-    ExitCode::from(code)
-}
-
-/// Prints what went wrong, if anything, and returns the exit code.
-fn report(output: Output, result: Result<(), CliError>) -> u8 {
-    let code = match result {
-        Ok(()) => 0,
-        Err(error) => {
-            output.error(&error);
-            error.exit_code()
-        }
-    };
-    match output.unwritten() {
-        None => code,
-        Some(why) => {
-            output.note(&format!("error: can't write the whole result to stdout: {why}"));
-            code.max(1)
-        }
-    }
-}
-
-/// Ends a node's process. Exit handlers are skipped: RocksDB's waits for its background threads, which may be stuck on the disk.
-fn exit_node(output: Output, result: Result<(), CliError>) -> ! {
-    let code = result.map_or_else(|error| report_without_blocking(output, error), |()| 0);
-    signal_hook::low_level::exit(code.into())
-}
-
-/// A failed node must exit even if nobody reads its output, so that its supervisor can restart it. Other commands wait for
-/// their reader, which may be a pager.
-fn report_without_blocking(output: Output, error: CliError) -> u8 {
-    let code = error.exit_code();
-    output::without_blocking(NODE_ERROR_TIMEOUT, move || output.error(&error));
-    code
+fn main() -> std::process::ExitCode {
+    witan::main()
 }

@@ -39,7 +39,7 @@ pub(crate) fn home_of(mut matches: &ArgMatches, network: &Path) -> Option<PathBu
         ["keys", "new" | "import"] => home_of_key(&path("out")?),
         // A temporary network, and a command without effect on homes.
         ["testnet", "run"] | ["validator", "list"] => None,
-        ["testnet" | "validator", ..] => path("home").or_else(|| Some(network.join("n0"))),
+        ["dev" | "testnet" | "validator", ..] => path("home").or_else(|| Some(network.join("n0"))),
         _ => path("home"),
     }
 }
@@ -204,7 +204,7 @@ mod tests {
         }
         assert_eq!(of("keys new --out $H/keys/a.key"), None, "not a home yet");
         std::fs::write(home.join("config.toml"), "").unwrap();
-        for line in ["keys new --out $H/keys/a.key", "testnet up --dir $D --name local"] {
+        for line in ["keys new --out $H/keys/a.key", "testnet up --dir $D --name local", "dev --dir $D"] {
             assert_eq!(of(line).as_ref(), Some(&home), "{line}");
         }
         for line in ["keys new --out $H/operator.key", "snapshot create --stdout --home $H", "status"] {

@@ -13,6 +13,7 @@ use crate::commands::tx::Commit;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::profile;
 use rate::Rate;
 use std::fmt;
 use std::net::SocketAddr;
@@ -268,6 +269,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !args.flood_nodes.is_empty() {
         return flood::be_the_flood(&args, context).await;
     }
+    warn_if_unoptimized(&args, context);
     if args.flood {
         return flood::run(&args, context).await;
     }
@@ -301,6 +303,16 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// The load generator runs in this binary, so its build matters even with `--node-binary`.
+fn warn_if_unoptimized(args: &Args, context: &Context) {
+    if !profile::is_optimized() {
+        context.output.warn(format!("this binary is {}", profile::NOT_OPTIMIZED));
+    }
+    if let Some(binary) = args.node_binary.as_ref().filter(|binary| profile::is_unoptimized(binary)) {
+        context.output.warn(format!("{} is {}", binary.display(), profile::NOT_OPTIMIZED));
+    }
 }
 
 /// Measures each number of groups with each share of transactions across two of them.

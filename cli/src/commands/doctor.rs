@@ -66,6 +66,7 @@ pub(crate) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         ("fsync", machine::fsync(&home)),
         ("open files", machine::open_files()),
         ("CPU", machine::cpu()),
+        ("build", machine::build()),
         ("ports", dry_run.ports(network::is_running(&home))),
         ("RPC exposure", network::exposure(&home, &config)),
         ("P2P exposure", network::p2p_exposure(&config, chain)),

@@ -15,7 +15,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Run a node",
         &["init", "genesis", "config", "start", "signer", "doctor", "keys", "token", "db", "snapshot"],
     ),
-    ("Test and measure", &["testnet", "sim", "bench"]),
+    ("Test and measure", &["dev", "testnet", "sim", "bench"]),
     ("Set up your shell", &["completions", "man"]),
 ];
 /// The display order of the first inherited flag: after a command's own flags, and before `--help`.

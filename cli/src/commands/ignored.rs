@@ -20,7 +20,7 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["bench", "testnet run"], &["name"]),
     (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
-    (&["testnet"], &["rpc-ca"]),
+    (&["dev", "testnet"], &["rpc-ca"]),
     (&["testnet keys", "testnet logs", "testnet run", "testnet saved"], &["rpc-token"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
     (&["tx watch", "tx list"], SUBMITTING),
@@ -36,11 +36,12 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
 ];
 /// Commands, subcommands included, with the inherited flags that they reject with an error.
 const REFUSED_FLAGS: &[(&[&str], &[&str])] =
-    &[(&["testnet"], &["rpc"]), (&["state history"], &["at"]), (&["tx force"], &["check"])];
+    &[(&["dev", "testnet"], &["rpc"]), (&["state history"], &["at"]), (&["tx force"], &["check"])];
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
-const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 7] = [
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 8] = [
+    ("dev", "temporary", &["dir"]),
     ("testnet up", "temporary", &["dir"]),
     ("chain recover", "all", &["group"]),
     ("import", "dry-run", &["rpc", "rpc-ca", "rpc-token"]),

@@ -94,10 +94,10 @@ and sign the results, so that clients can verify them offline.";
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d --protocol latest    Start four validators on this machine
-  witan tx put greeting hello              Write a key
-  witan state get greeting                 Read it back
-  witan testnet down                       Stop the network
+  witan dev -d                   Start four validators on this machine
+  witan tx put greeting hello    Write a key
+  witan state get greeting       Read it back
+  witan testnet down             Stop the network
 
 Commands use the local network unless --rpc or WITAN_RPC names a node, such as http://127.0.0.1:27001 or
 https://node.example/witan/. A --name or --dir on the command line overrides WITAN_RPC.
@@ -161,6 +161,7 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
 /// What to do.
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum Command {
+    Dev(testnet::dev::Args),
     /// Run a test network on this machine, apply load and inject faults
     Testnet(testnet::Args),
     /// Create a node's home directory with its keys and configuration
@@ -213,6 +214,7 @@ pub(crate) enum Command {
 /// What the command could not do.
 pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
     match command {
+        Command::Dev(args) => block_on(testnet::dev::run(args, context)),
         Command::Testnet(args) => block_on(testnet::run(args, context)),
         Command::Init(args) => init::run(&args, context),
         Command::Start(args) => start::run(&args, context.output),

@@ -2,6 +2,7 @@
 
 mod access;
 mod check;
+pub(super) mod dev;
 mod fault;
 mod fork;
 mod live;
@@ -26,7 +27,7 @@ use witan_testnet::local::{Network, command, shell_quoted};
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d --protocol latest    Start four validators in the background
+  witan dev -d                             Start four validators in the background
   witan testnet status                     Show their status
   eval \"$(witan testnet env)\"              Set WITAN_RPC and other variables in this shell
   witan testnet down                       Stop the nodes and keep their data";

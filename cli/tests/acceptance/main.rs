@@ -26,6 +26,7 @@ mod conformance;
 mod contracts;
 mod copied_network;
 mod crashes;
+mod dev;
 mod epochs;
 mod export;
 mod failover;

@@ -1,7 +1,8 @@
-//! Checks of the clock, the disk, the process limits and the CPU.
+//! Checks of the clock, the disk, the process limits, the CPU and this binary.
 
 use super::{Finding, Verdict};
 use crate::commands::maintenance::size;
+use crate::profile;
 use nix::sys::resource::{Resource, getrlimit};
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -105,6 +106,13 @@ pub(super) fn cpu() -> Finding {
     (if cores < 2 { Verdict::Warning } else { Verdict::Ok }, format!("cores: {cores}; {}", code_paths()))
 }
 
+pub(super) fn build() -> Finding {
+    match profile::is_optimized() {
+        true => (Verdict::Ok, "this binary is optimized".into()),
+        false => (Verdict::Warning, format!("this binary is {}", profile::NOT_OPTIMIZED)),
+    }
+}
+
 /// The implementations that this binary selects on this CPU.
 #[cfg(target_arch = "x86_64")]
 fn code_paths() -> String {
@@ -116,7 +124,12 @@ fn code_paths() -> String {
         (false, _) => "AVX2",
     };
     let hashes = if is_x86_feature_detected!("sha") { "SHA-NI" } else { "portable code" };
-    let checksums = if cfg!(target_feature = "sse4.2") { "SSE 4.2" } else { "portable code" };
+    let checksums = match (profile::is_optimized(), cfg!(target_feature = "sse4.2")) {
+        // A development build may load a RocksDB that was compiled elsewhere.
+        (false, _) => "unknown",
+        (true, true) => "SSE 4.2",
+        (true, false) => "portable code",
+    };
     format!("signatures: {signatures}; SHA-256: {hashes}; RocksDB checksums: {checksums}")
 }
 

@@ -6,7 +6,7 @@ pub(super) use options::Args;
 pub(in crate::commands) use options::{group_engine, group_nodes};
 
 use super::fork::Source;
-use super::{fault, live, report, temporary};
+use super::{dev, fault, live, report, temporary};
 use crate::commands::governance;
 use crate::commands::nodes::Nodes;
 use crate::context::Context;
@@ -17,6 +17,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use witan_testnet::faults::stage::{self, Stage};
 use witan_testnet::faults::{Fault, Line};
 use witan_testnet::local::{Network, command};
+use witan_types::NEWEST_PROTOCOL;
 
 /// How long the first block of the slowest node may take.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -91,7 +92,7 @@ async fn supervise(
         network.down().await?;
         return Err(error);
     }
-    announce(network, protocol, args.temporary, context)?;
+    announce(network, protocol, args, context)?;
     if args.detach {
         return Ok(());
     }
@@ -134,12 +135,16 @@ async fn bring_up(
 fn announce(
     network: &Network,
     protocol: Option<u32>,
-    is_temporary: bool,
+    args: &Args,
     context: &Context,
 ) -> Result<(), CliError> {
+    // `witan dev` mentions the protocol version only if it lacks features.
+    let protocol = protocol.filter(|protocol| !args.is_dev || *protocol < NEWEST_PROTOCOL);
     let banner = || report::banner(network, protocol, context.output);
-    if !is_temporary {
-        context.output.result(network.description(), banner);
+    let next_steps =
+        || if args.is_dev { dev::next_steps(network, args.detach, context) } else { String::new() };
+    if !args.temporary {
+        context.output.result(network.description(), || banner() + &next_steps());
         return Ok(());
     }
     // One line, so that a program knows where the document ends while this command runs on.
@@ -149,7 +154,8 @@ fn announce(
     }
     let status = command(network.folder(), "testnet status");
     context.output.line(&document, || {
-        format!("{}\nThe network is deleted at exit. Reach it as in `{status}`.", banner())
+        let deleted = format!("The network is deleted at exit. Reach it as in `{status}`.");
+        format!("{}\n{deleted}{}", banner(), next_steps())
     });
     Ok(())
 }
@@ -197,6 +203,9 @@ async fn create_or_open(
     let mut network = Network::open(&spec.dir, &spec.name)?;
     network.require_complete()?;
     args.require_match(&network, &spec.name)?;
+    if args.is_dev && args.seed.is_none() {
+        dev::note_other_accounts(&network, context);
+    }
     let mut ignored = args.for_new_networks();
     if let Some(base) = args.port_base
         && network.move_off_taken_ports(base)?

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tempfile::{NamedTempFile, TempDir};
 
 const UP: &str = "witan testnet up";
+const DEV: &str = "witan dev";
 const FREE_PORTS: &str = " --port-base 0";
 const DEFAULT_RPC: &str = "127.0.0.1:27001";
 /// How much of each node's log a failed test prints.
@@ -74,16 +75,16 @@ impl Terminal {
 
     /// Moves a command to the reserved ports, and makes a new network's keys repeatable.
     fn isolated(&self, command: &str) -> String {
-        if !command.contains(UP) {
+        let Some(start) = [UP, DEV].into_iter().find(|start| command.contains(start)) else {
             return command.replace(DEFAULT_RPC, &format!("127.0.0.1:{}", self.default_base + 1));
-        }
+        };
         let base = if command.contains(FREE_PORTS) { self.slot.port_base() } else { self.default_base };
-        let seed = if command.contains("--seed") {
+        let seed = if start == DEV || command.contains("--seed") {
             String::new()
         } else {
             format!("--seed {}", crate::seed::next())
         };
-        command.replace(FREE_PORTS, "").replace(UP, &format!("{UP} --port-base {base} {seed}"))
+        command.replace(FREE_PORTS, "").replace(start, &format!("{start} --port-base {base} {seed}"))
     }
 }
 

@@ -19,7 +19,7 @@ pub enum LocalError {
         source: std::io::Error,
     },
     /// No network has this name.
-    #[error("there is no network {name:?} in {}: create one with `{}`, or select another with --dir and --name", dir.display(), command(&dir.join(name), "testnet up"))]
+    #[error("there is no network {name:?} in {}: create one with `{}`, or select another with --dir and --name", dir.display(), command(&dir.join(name), "dev"))]
     Missing {
         /// The requested name.
         name: String,
@@ -36,7 +36,7 @@ pub enum LocalError {
     #[error(
         "{} is not a valid network file: {why}; recreate the network with `{}`",
         path.display(),
-        command(path.parent().unwrap_or(path), "testnet up --reset")
+        command(path.parent().unwrap_or(path), "dev --reset")
     )]
     Description {
         /// The file's path.
@@ -60,7 +60,7 @@ pub enum LocalError {
     #[error(
         "{node} cannot join: the permissioned genesis has no spare node identity left; recreate the \
          network with `{}`, or use an open network",
-        command(folder, "testnet up --reset --permissioned")
+        command(folder, "dev --reset --permissioned")
     )]
     NoSpare {
         /// The name of the node to add.

@@ -226,7 +226,7 @@ fn invalid_specs_are_rejected_with_a_remedy() {
     assert!(refusal(spec(&folder)).contains("--reset"));
     let text = Network::open(folder.path(), "other").unwrap_err().to_string();
     let there = folder.path().display();
-    assert!(text.contains(&format!("`witan testnet up --dir {there} --name other`")), "{text}");
+    assert!(text.contains(&format!("`witan dev --dir {there} --name other`")), "{text}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The options of `witan testnet up`, and their comparison with an existing network.
 
+use crate::commands::testnet::dev;
 use crate::context::Context;
 use crate::error::CliError;
 use std::collections::BTreeSet;
@@ -14,7 +15,7 @@ use witan_types::{EngineKind, FIRST_PROTOCOL, GroupId, NEWEST_PROTOCOL};
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up --protocol latest   Run four validators with every feature until Ctrl-C
+  witan testnet up --protocol latest   Run four validators with every feature until Ctrl-C, like `witan dev`
   witan testnet up --reset --seed 1    Start over, with the same keys every time
   witan testnet up -n 7 --name seven --port-base 0 -d
   witan testnet up -e raft --permissioned
@@ -72,7 +73,7 @@ pub(in crate::commands::testnet) struct Args {
     accounts: Option<usize>,
     /// Derive all keys from this seed: reproducible, but not secret
     #[arg(long, value_name = "NUMBER")]
-    seed: Option<u64>,
+    pub(super) seed: Option<u64>,
     /// First port, or 0 to pick free ports [default: 27000]
     #[arg(long, value_name = "PORT")]
     pub(super) port_base: Option<u16>,
@@ -98,6 +99,9 @@ pub(in crate::commands::testnet) struct Args {
     /// Also exits when a piped stdin closes. With --json, prints one line
     #[arg(long, conflicts_with_all = ["detach", "reset"])]
     pub(in crate::commands::testnet) temporary: bool,
+    /// Whether the defaults of `witan dev` apply.
+    #[arg(skip)]
+    pub(in crate::commands::testnet) is_dev: bool,
 }
 
 fn protocol(text: &str) -> Result<u32, String> {
@@ -150,7 +154,7 @@ impl Args {
     /// The protocol version to reach, if the options ask for one.
     pub(super) fn protocol(&self) -> Result<Option<u32>, CliError> {
         let Some(wanted) = self.protocol else {
-            return Ok((self.temporary || self.fork.is_some()).then_some(NEWEST_PROTOCOL));
+            return Ok((self.is_dev || self.temporary || self.fork.is_some()).then_some(NEWEST_PROTOCOL));
         };
         let engines = self.engine.iter().chain(self.group_engines.iter().map(|(_, engine)| engine));
         let forks = self.fork.iter().map(|_| ("--fork".to_owned(), FORCE_PROTOCOL));
@@ -181,7 +185,7 @@ impl Args {
             shards: self.shards.or(source_shards).unwrap_or(defaults.shards),
             group_engines: self.group_engines.iter().copied().collect(),
             group_nodes: self.group_nodes.iter().cloned().collect(),
-            seed: self.seed,
+            seed: self.seed.or(self.is_dev.then_some(dev::SEED)),
             port_base: self.port_base.unwrap_or(defaults.port_base),
             block_time: self.block_time.unwrap_or(defaults.block_time),
             max_tx_lifetime: self.max_tx_lifetime,
