@@ -39,7 +39,7 @@ measure "$examples/snapshot_speed" "$witan" 1000000
 measure "$examples/move_speed" "$witan" 100000
 measure "$examples/epoch_pause" "$witan"
 measure "$analytics" "$root/bench/export.py" "$witan" 1000000
-measure python3 "$root/scripts/import-debian.py" "$witan"
+measure python3 "$root/scripts/testing/import-debian.py" "$witan"
 measure "$optimized/contract_speed"
 measure "$examples/put_cost"
 measure "$python" -B "$root/bench/count.py" "$baseline" "$witan"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the public Rust API of every library crate with a release.
+"""Compares the public Rust API of every published library crate with a release.
 
     scripts/api-check.py target [--release 0.1.0]
 
@@ -15,40 +15,40 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
-from released import CHECKOUT, RELEASES, argument_parser, cargo, config, export, locked
-from rustdoc_merge import merge
+from release.released import CHECKOUT, RELEASES, argument_parser, cargo, config, export, locked
+from release.rustdoc_merge import merge
 
 # Must read the JSON format of the workspace's Rust version.
 TOOL_VERSION = "0.51.0"
-CRATES = [
-    "types",
-    "consensus",
-    "ledger",
-    "replica",
-    "light",
-    "input",
-    "storage",
-    "p2p",
-    "rpc",
-    "proofs",
-    "node",
-    "export",
-    "testnet",
-]
-# The crates inside `testnet/`, whose items `witan-testnet` re-exports.
-TESTNET_PARTS = ["checks", "sim", "localnet", "loadgen"]
 # Within the build folder.
 FOLDER = "api-check"
 PROGRAM = Path("compat/released-program")
 EXTENSIBLE = Path("compat/extensible-structs.txt")
 # The lints need private items to see private fields.
 RUSTDOC = {
-    "RUSTDOC": str(CHECKOUT / "scripts/rustdoc-unstable.sh"),
+    "RUSTDOC": str(CHECKOUT / "scripts/release/rustdoc-unstable.sh"),
     "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --document-private-items --document-hidden-items "
     "--cap-lints=allow",
 }
+
+
+def libraries(workspace: Path) -> dict[str, str]:
+    """Returns the package name of each published library of a workspace, by folder."""
+    found: dict[str, str] = {}
+    for folder in tomllib.loads((workspace / "Cargo.toml").read_text())["workspace"]["members"]:
+        package = tomllib.loads((workspace / folder / "Cargo.toml").read_text())["package"]
+        if package.get("publish", True) and (workspace / folder / "src/lib.rs").exists():
+            found[folder] = package["name"]
+    return found
+
+
+LIBRARIES = libraries(CHECKOUT)
+# The crates inside `testnet/` are compared under the paths at which `witan-testnet` re-exports their items.
+TESTNET_PARTS = [folder.removeprefix("testnet/") for folder in LIBRARIES if folder.startswith("testnet/")]
+CRATES = [folder for folder in LIBRARIES if not folder.startswith("testnet/")]
 
 
 def tool_on_path() -> Path | None:
@@ -100,9 +100,11 @@ def copy_program(commit: str, source: Path) -> None:
     for later in commits[commits.index(commit) + 1 :]:
         (program / "src" / f"{later}.rs").write_text("")
     text = (program / "Cargo.toml").read_text()
-    for crate in CRATES:
-        if not (source / crate).is_dir():
-            text = text.replace(f"witan-{crate}.workspace = true\n", "")
+    shared = tomllib.loads((source / "Cargo.toml").read_text())["workspace"]["dependencies"]
+    for folder, package in LIBRARIES.items():
+        if package not in shared:
+            by_path = f'{package}.path = "../../{folder}"\n' if folder in libraries(source) else ""
+            text = text.replace(f"{package}.workspace = true\n", by_path)
     # Unlike a library's unit tests, a named test can be selected under `--workspace`.
     shutil.copy(program / "src/lib.rs", program / "src/test.rs")
     (program / "Cargo.toml").write_text(f'{text}\n[[test]]\nname = "released_program"\npath = "src/test.rs"\n')
@@ -176,14 +178,13 @@ def compare(commit: str, build: Path) -> list[str]:
     print(f"{PROGRAM} is frozen and must compile against {commit}; see CONTRIBUTING.md", file=sys.stderr)
     on_workspace(["check", "--test=released_program"], source, build)
     document(CHECKOUT, build, current)
-    extensible = extensible_structs()
-    return [
-        f"witan-{crate}: {lint}: {place}"
-        for crate in CRATES
-        if (source / crate).is_dir()
-        for lint, place in findings(tool, baseline / f"witan_{crate}.json", current / f"witan_{crate}.json")
-        if not is_allowed(lint, place, extensible)
-    ]
+    extensible, released = extensible_structs(), libraries(source)
+    breaks = [f"{package}: the crate is gone" for package in released.values() if package not in LIBRARIES.values()]
+    for package in (LIBRARIES[crate] for crate in CRATES if LIBRARIES[crate] in released.values()):
+        file = f"{package.replace('-', '_')}.json"
+        found = findings(tool, baseline / file, current / file)
+        breaks += [f"{package}: {lint}: {place}" for lint, place in found if not is_allowed(lint, place, extensible)]
+    return breaks
 
 
 def main() -> None:

@@ -15,4 +15,4 @@ fi
 tests=$(dirname "$(realpath "$0")")
 venv=$(sh "$tests/../install.sh")
 export WITAN
-exec sh "$tests/../../scripts/pytest.sh" "$venv" -o "python_files=$files" "$tests" "$@"
+exec sh "$tests/../../scripts/testing/pytest.sh" "$venv" -o "python_files=$files" "$tests" "$@"

@@ -67,7 +67,7 @@ spec:
             matchLabels: {app: witan}
       initContainers:
         - name: home
-          image: &image witan:0.1.2
+          image: &image witan:0.1.3
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

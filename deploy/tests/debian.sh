@@ -18,7 +18,7 @@ trap '$sudo rm -rf --one-file-system "$work"' EXIT
 trap 'exit 130' INT TERM
 
 echo "packing release $1 with its own scripts, and this build"
-PYTHONPATH=$checkout/scripts python3 -B -c 'import pathlib, released, sys
+PYTHONPATH=$checkout/scripts/release python3 -B -c 'import pathlib, released, sys
 released.export(released.RELEASES[sys.argv[1]], pathlib.Path(sys.argv[2]))' "$1" "$work/released"
 [ -f "$work/released/deploy/dist.py" ] || { echo "error: release $1 has no package" >&2 && exit 1; }
 python3 -B "$work/released/deploy/dist.py" "$2" "$work/packages/old"

@@ -35,4 +35,4 @@ if ! cmp -s "$requirements" "$venv/installed"; then
     "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
     cp "$requirements" "$venv/installed"
 fi
-exec sh "$tests/../../scripts/pytest.sh" "$venv" "$tests" "$@"
+exec sh "$tests/../../scripts/testing/pytest.sh" "$venv" "$tests" "$@"

@@ -67,8 +67,8 @@ check_typescript() {
     done
 }
 
-sh scripts/install-clients.sh
-. scripts/clients-node.sh
+sh scripts/install/install-clients.sh
+. scripts/install/clients-node.sh
 install_shellcheck
 install_python_linters
 install_packages "$lint"

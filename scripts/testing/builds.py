@@ -21,7 +21,7 @@ def output_of(command: list[str]) -> str:
 
 @cache
 def nextest() -> list[str]:
-    return [output_of(["sh", "scripts/install-nextest.sh"]).strip(), "nextest"]
+    return [output_of(["sh", "scripts/install/install-nextest.sh"]).strip(), "nextest"]
 
 
 @cache

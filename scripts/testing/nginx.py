@@ -72,7 +72,7 @@ def main() -> None:
     arguments = parser.parse_args()
     nginx = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
     if nginx is None:
-        sys.exit("nginx is missing: run scripts/install-nginx.sh")
+        sys.exit("nginx is missing: run scripts/install/install-nginx.sh")
     folder = arguments.folder.resolve()
     folder.mkdir(parents=True, exist_ok=True)
     make_certificates(folder)

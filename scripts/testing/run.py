@@ -101,7 +101,8 @@ class Runner:
         env = {"WITAN_TEST_SAMPLE": str(tier.sample), "WITAN_TEST_SEED": job.seed}
         try:
             for tool in suite.install:
-                self._once(f"install {tool}", partial(subprocess.check_call, ["sh", f"scripts/install-{tool}.sh"]))
+                script = f"scripts/install/install-{tool}.sh"
+                self._once(f"install {tool}", partial(subprocess.check_call, ["sh", script]))
             if suite.commands:
                 commands = [[self._expand(tier, word) for word in shlex.split(line)] for line in suite.commands]
                 return Prepared(job, commands, env | {"WITAN_TEST_JUNIT": str(self._junit(suite.name))})
@@ -123,6 +124,8 @@ class Runner:
 
     def _expand(self, tier: Tier, word: str) -> str:
         if word == "{witan}" and tier.release:
+            rocksdb = [sys.executable, "scripts/install/rocksdb.py", str(TARGET), "--release"]
+            self._once("install RocksDB", partial(subprocess.check_call, rocksdb))
             # This package alone leaves out the `planted-faults` feature, so the binary is the one that users run.
             arguments = ["--locked", "--release", "--package=witan"]
             return str(self._once("compile release binary", partial(builds.compile_executable, arguments)))

@@ -30,6 +30,25 @@ fn a_value_that_compresses_is_never_written_whole() {
     assert_eq!(ledger.entry_at(&key, 0), held);
 }
 
+/// The optimized binary's RocksDB has no compression library. That of a development build may have, and then uses it by default.
+#[test]
+fn rocksdb_compresses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(open(dir.path()).unwrap());
+    for instance in ["ledger", "consensus"] {
+        let files = fs::read_dir(dir.path().join(instance)).unwrap().map(|file| file.unwrap().path());
+        let newest = files.filter(|path| path.to_string_lossy().contains("/OPTIONS-")).max().unwrap();
+        let options = fs::read_to_string(newest).unwrap();
+        let settings = options.lines().filter_map(|line| line.trim().split_once('='));
+        let kinds =
+            settings.filter(|(name, _)| name.ends_with("compression") || name.ends_with("compression_type"));
+        let used: Vec<_> = kinds.filter(|(_, value)| value.starts_with('k')).collect();
+        assert!(used.contains(&("compression", "kNoCompression")), "{options}");
+        let is_off = |value: &str| ["kNoCompression", "kDisableCompressionOption"].contains(&value);
+        assert!(used.iter().all(|(_, value)| is_off(value)), "{used:?}");
+    }
+}
+
 /// Such files stay as long as the chain: with one a flush a busy node would have millions after some months.
 #[test]
 fn values_of_several_flushes_share_a_file() {

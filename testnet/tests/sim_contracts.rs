@@ -117,7 +117,7 @@ fn a_mutant_whose_strict_reads_ignore_effects_is_caught() {
     assert_caught(PlantedFault::ReadsIgnoreEffects, 1, &[Promise::Serializability, Promise::Conservation]);
 }
 
-/// `make sim-contracts` runs it with hundreds of seeds, which must meet every kind of situation.
+/// `make sim SWEEP=contracts` runs it with hundreds of seeds, which must meet every kind of situation.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_CONTRACT_SEEDS", "20..21", varied);

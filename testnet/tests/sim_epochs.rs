@@ -199,7 +199,7 @@ fn varied(seed: u64) -> Scenario {
     }
 }
 
-/// `make sim-epochs` runs it with thousands of seeds.
+/// `make sim SWEEP=epochs` runs it with thousands of seeds.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_EPOCH_SEEDS", "1..40", varied);

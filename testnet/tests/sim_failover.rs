@@ -50,7 +50,7 @@ fn a_run_brings_its_own_view_service_and_replays_exactly() {
     );
 }
 
-/// `make sim-failover` runs both campaigns with thousands of seeds.
+/// `make sim SWEEP=failover` runs both campaigns with thousands of seeds.
 #[test]
 fn campaign_of_paxos() {
     campaign("WITAN_FAILOVER_SEEDS", "1..41", paxos);

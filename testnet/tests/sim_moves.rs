@@ -116,7 +116,7 @@ fn a_mutant_that_expires_a_locked_key_is_caught() {
     assert_caught(PlantedFault::LockedKeyExpires, 1, &[Promise::Serializability, Promise::NoPanic]);
 }
 
-/// `make sim-moves` runs it with thousands of seeds.
+/// `make sim SWEEP=moves` runs it with thousands of seeds.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_MOVE_SEEDS", "15..20", varied);

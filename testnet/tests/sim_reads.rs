@@ -125,7 +125,7 @@ fn mutants_of_the_cut_are_caught() {
     }
 }
 
-/// `make sim-reads` runs it with a thousand seeds.
+/// `make sim SWEEP=reads` runs it with a thousand seeds.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_READ_SEEDS", "13..16", varied);

@@ -86,7 +86,7 @@ fn a_mutant_that_ignores_the_generation_is_caught() {
     assert_caught(mutate, Promise::Ownership, "a version fell or repeated");
 }
 
-/// `make sim-recovery` runs it with hundreds of seeds, which must meet every kind of situation.
+/// `make sim SWEEP=recovery` runs it with hundreds of seeds, which must meet every kind of situation.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_RECOVERY_SEEDS", "56..155", varied);

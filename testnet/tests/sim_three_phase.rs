@@ -100,7 +100,7 @@ fn a_mutant_whose_reads_ignore_precommits_is_caught() {
     assert_caught(PlantedFault::ReadsIgnorePrecommits, 1);
 }
 
-/// `make sim-three-phase` runs it with hundreds of seeds, which must meet every kind of situation.
+/// `make sim SWEEP=three-phase` runs it with hundreds of seeds, which must meet every kind of situation.
 #[test]
 fn campaign() {
     let reports = crate::common::campaign("WITAN_THREE_PHASE_SEEDS", "20..21", varied);

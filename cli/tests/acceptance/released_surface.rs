@@ -1,5 +1,5 @@
 //! Checks the parts of the released surface that need the binary against every release in `compat/surface`:
-//! configuration keys, `--json` output, metrics and HTTP routes. `scripts/record-surface.sh` records a release with
+//! configuration keys, `--json` output, metrics and HTTP routes. `scripts/release/record-surface.sh` records a release with
 //! the same tests.
 
 mod config_keys;

@@ -26,4 +26,4 @@ rm -rf "$venv/wheel"
 "$venv/bin/pip" install --no-deps --force-reinstall "$venv"/wheel/*.whl
 
 export WITAN PYTHONPATH="$package/examples"
-exec sh "$package/../../scripts/pytest.sh" "$venv" "$tests" "$@"
+exec sh "$package/../../scripts/testing/pytest.sh" "$venv" "$tests" "$@"

@@ -123,7 +123,7 @@ export interface Testnet {
 export const TESTNET = process.env["WITAN_TESTNET"];
 /** Says why a test of a real network does not run. */
 export const WITHOUT_TESTNET =
-  TESTNET === undefined ? "WITAN_TESTNET names no testnet.json; scripts/test-clients.sh starts a network" : false;
+  TESTNET === undefined ? "WITAN_TESTNET names no testnet.json; scripts/testing/test-clients.sh starts a network" : false;
 
 export function testnet(): { network: Testnet; genesis: unknown; path: string } {
   const path = TESTNET ?? assert.fail();

@@ -14,7 +14,7 @@ import { type NetworkOptions, type TemporaryNetwork, startNetwork } from "../dis
 import { until } from "./support.js";
 
 const BINARY = process.env["WITAN_BINARY"];
-const withBinary = { skip: BINARY === undefined && "WITAN_BINARY is not set; scripts/test-clients.sh sets it" };
+const withBinary = { skip: BINARY === undefined && "WITAN_BINARY is not set; scripts/testing/test-clients.sh sets it" };
 const START = `import { startNetwork } from ${JSON.stringify(new URL("../dist/testing/index.js", import.meta.url).href)};`;
 
 /** The directory and the running nodes of a network, including nodes that were restarted. */

@@ -49,3 +49,4 @@ mod testnet;
 mod types;
 
 mod c0e00f1;
+mod e5fddfc;

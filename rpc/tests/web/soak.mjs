@@ -1,6 +1,6 @@
 // The page left open under load: what it takes of the browser's memory and of the node, over time.
 //
-//   node soak.mjs 30m       with WITAN_TESTNET; scripts/test-web.sh starts a network and runs it
+//   node soak.mjs 30m       with WITAN_TESTNET; scripts/testing/test-web.sh starts a network and runs it
 //
 // A sixth of the time before and after the page is there is for comparison. WITAN_SOAK_RATE is how many transactions a second
 // are sent (100 if absent), half of them across groups; WITAN_SOAK_TAB is the tab that stays open (the overview if absent).

@@ -28,7 +28,7 @@ type Fallible<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
 #[derive(Parser)]
 enum Command {
-    /// Run a network and judge its history; scripts/lifecycle.sh prepares the folder
+    /// Run a network and judge its history; scripts/testing/lifecycle.sh prepares the folder
     Run(run::Options),
     /// Judge a kept history again
     Judge { history: PathBuf },

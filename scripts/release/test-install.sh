@@ -1,10 +1,10 @@
 #!/bin/sh
 # Builds the packaged crates, installs the last commit with cargo from outside the checkout, and commits a transaction with it.
 #
-#   scripts/test-install.sh BUILD_FOLDER
+#   scripts/release/test-install.sh BUILD_FOLDER
 set -eu
 
-checkout=$(realpath "$(dirname "$0")/..")
+checkout=$(realpath "$(dirname "$0")/../..")
 build=$(realpath "$1")
 cd "$checkout"
 # Its own folder, because the packages are built with other features than the workspace. The test programs are
@@ -18,6 +18,7 @@ witan=$folder/installed/bin/witan
 trap '[ ! -d .witan ] || "$witan" testnet down; rm -rf "$folder"' EXIT
 cd "$folder"
 unset CARGO_TARGET_DIR
+sh "$checkout/scripts/install/install-libclang.sh"
 cargo install --locked --root installed --git "file://$checkout" witan
 "$witan" --version
 "$witan" testnet up --detach --port-base 0

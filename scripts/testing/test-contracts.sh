@@ -2,7 +2,7 @@
 # Lints, tests and builds every contract in contracts/ and a new project, and has `witan` check each module. With --write, it
 # replaces the modules in contracts/examples/wasm.
 #
-#   scripts/test-contracts.sh WITAN [--write]
+#   scripts/testing/test-contracts.sh WITAN [--write]
 set -eu
 
 case "$#:${2:-}" in
@@ -10,10 +10,10 @@ case "$#:${2:-}" in
     *) echo "usage: $0 WITAN [--write]" >&2; exit 2 ;;
 esac
 witan=$(realpath "$1")
-checkout=$(realpath "$(dirname "$0")/..")
+checkout=$(realpath "$(dirname "$0")/../..")
 contracts=$checkout/contracts
-. "$checkout/scripts/clients-node.sh"
-PATH=$(sh "$checkout/scripts/install-wasm.sh"):$PATH
+. "$checkout/scripts/install/clients-node.sh"
+PATH=$(sh "$checkout/scripts/install/install-wasm.sh"):$PATH
 # Its own folder, because the compiler may differ from the workspace's.
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-$checkout/target}/contracts")
 export CARGO_TARGET_DIR

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs `node --test` in a folder, with a deadline. WITAN_TEST_JUNIT names a file for a JUnit report.
 #
-#   scripts/node-test.sh FOLDER [NODE_ARGUMENT...]
+#   scripts/testing/node-test.sh FOLDER [NODE_ARGUMENT...]
 set -eu
 
 folder=$1

@@ -2,14 +2,14 @@
 # Tests the explorer: a network of four nodes and two groups, and its page driven in a headless Chromium. Takes the network down
 # again whatever happens.
 #
-#   scripts/test-web.sh target/release/witan                      the test; WITAN_SCREENSHOTS=1 puts pictures into docs/images
-#   scripts/test-web.sh target/release/witan soak 30m             a page left open under load, and what it takes
+#   scripts/testing/test-web.sh target/release/witan                      the test; WITAN_SCREENSHOTS=1 puts pictures into docs/images
+#   scripts/testing/test-web.sh target/release/witan soak 30m             a page left open under load, and what it takes
 set -eu
 
 [ $# = 1 ] || { [ $# = 3 ] && [ "$2" = soak ]; } || { echo "usage: $0 WITAN_BINARY [soak TIME]" >&2; exit 2; }
 witan=$(realpath "$1")
-root=$(cd "$(dirname "$0")/.." && pwd)
-. "$root/scripts/clients-node.sh"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+. "$root/scripts/install/clients-node.sh"
 web=$root/rpc/tests/web
 client=$root/clients/typescript
 place=$(mktemp -d)
@@ -50,5 +50,5 @@ export WITAN_TESTNET="$place/net/web/testnet.json" WITAN_PICTURES="$place/pictur
 if [ $# = 3 ]; then
     node "$web/soak.mjs" "$3"
 else
-    sh "$root/scripts/node-test.sh" "$web" --test-concurrency=1 explorer.test.mjs keys.test.mjs engines.test.mjs pace.test.mjs contracts.test.mjs proxy.test.mjs
+    sh "$root/scripts/testing/node-test.sh" "$web" --test-concurrency=1 explorer.test.mjs keys.test.mjs engines.test.mjs pace.test.mjs contracts.test.mjs proxy.test.mjs
 fi

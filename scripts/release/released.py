@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds the `witan` binary of a release, once, and prints its path.
 
-    scripts/released.py target [--release 0.1.0] [--optimized]
+    scripts/release/released.py target [--release 0.1.0] [--optimized]
 
 The sources come from the git history. They get their own cargo target directory, because cargo identifies a workspace
 crate by its relative path and would confuse the two checkouts. Only the binary is kept.
@@ -9,17 +9,20 @@ crate by its relative path and would confuse the two checkouts. Only the binary 
 
 import argparse
 import fcntl
+import json
 import os
 import shutil
 import subprocess
 import sys
+import tempfile
+import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-CHECKOUT = Path(__file__).resolve().parent.parent
+CHECKOUT = Path(__file__).resolve().parents[2]
 # The commit of each release, oldest first.
-RELEASES = {"0.1.0": "e8f7685", "0.1.1": "c0e00f1"}
+RELEASES = {"0.1.0": "e8f7685", "0.1.1": "c0e00f1", "0.1.2": "e5fddfc"}
 # The upgrade test puts little load on this binary, so only cryptography and checksums are worth optimizing.
 OPTIMIZED = ["curve25519-dalek", "ed25519-dalek", "ed25519-zebra", "sha2", "ring", "crc32c"]
 
@@ -33,7 +36,7 @@ def argument_parser(description: str | None) -> argparse.ArgumentParser:
 
 
 def export(commit: str, folder: Path) -> None:
-    """Replaces `folder` with the released sources, set up to link this checkout's compiled RocksDB."""
+    """Replaces `folder` with the released sources."""
     if subprocess.call(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=CHECKOUT, stderr=subprocess.DEVNULL) != 0:
         sys.exit(
             f"error: the released commit {commit} is not in this checkout's git history. "
@@ -43,9 +46,16 @@ def export(commit: str, folder: Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    rocksdb = CHECKOUT / ".cargo" / "rocksdb.toml"
-    if rocksdb.exists():
-        shutil.copy(rocksdb, folder / ".cargo")
+
+
+def provide_rocksdb(source: Path) -> None:
+    """Lets a release link this checkout's static RocksDB. It generates its own bindings, which takes libclang."""
+    subprocess.run(["sh", CHECKOUT / "scripts/install/install-libclang.sh"], check=True, stdout=sys.stderr)
+    settings = CHECKOUT / ".cargo/rocksdb.toml"
+    library = settings.exists() and tomllib.loads(settings.read_text())["env"].get("ROCKSDB_RELEASE_LIBRARY")
+    if library and Path(library).exists():
+        folder = json.dumps(str(Path(library).parent), ensure_ascii=False)
+        (source / ".cargo/rocksdb.toml").write_text(f'[env]\nROCKSDB_LIB_DIR = {folder}\nROCKSDB_STATIC = "1"\n')
 
 
 @contextmanager
@@ -72,15 +82,19 @@ def config(settings: list[str]) -> list[str]:
 
 def build(commit: str, binary: Path, optimized: bool) -> None:
     """Compiles the released binary and moves it into place. An interrupted build resumes in the next run."""
-    work = binary.parent / "build"
-    export(commit, work / "source")
+    target = binary.parent / "build"
     print(f"compiling witan of {commit}, which takes minutes, once", file=sys.stderr)
     settings = ["profile.release.opt-level=0", "profile.release.codegen-units=16", "profile.release.strip=true"]
     settings += [f"profile.release.package.{name}.opt-level=2" for name in OPTIMIZED]
     overrides = [] if optimized else config(settings)
-    cargo(["build", "--release", "--locked", "-p", "witan", *overrides], work / "source", work / "target")
-    (work / "target" / "release" / "witan").rename(binary)
-    shutil.rmtree(work)
+    # Below this checkout, the release would inherit cargo settings that turn off its way of linking RocksDB.
+    with tempfile.TemporaryDirectory() as folder:
+        source = Path(folder, "source")
+        export(commit, source)
+        provide_rocksdb(source)
+        cargo(["build", "--release", "--locked", "-p", "witan", *overrides], source, target)
+    (target / "release" / "witan").rename(binary)
+    shutil.rmtree(target)
 
 
 def main() -> None:

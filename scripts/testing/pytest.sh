@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs pytest in a virtual environment, with a deadline for each test. WITAN_TEST_JUNIT names a file for a JUnit report.
 #
-#   scripts/pytest.sh VENV [PYTEST_ARGUMENT...]
+#   scripts/testing/pytest.sh VENV [PYTEST_ARGUMENT...]
 set -eu
 
 venv=$1

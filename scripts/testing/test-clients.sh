@@ -3,14 +3,14 @@
 # binary is named. Starts a network for that, of four nodes and two groups, one of which trusts its members not to lie, and takes it
 # down again.
 #
-#   scripts/test-clients.sh target/release/witan [target/release/examples/hello]
+#   scripts/testing/test-clients.sh target/release/witan [target/release/examples/hello]
 set -eu
 
 [ $# = 1 ] || [ $# = 2 ] || { echo "usage: $0 WITAN_BINARY [HELLO_BINARY]" >&2; exit 2; }
 witan=$(realpath "$1")
 hello=${2:+$(realpath "$2")}
-root=$(cd "$(dirname "$0")/.." && pwd)
-. "$root/scripts/clients-node.sh"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+. "$root/scripts/install/clients-node.sh"
 mkdir -p "$clients_cache"
 place=$(mktemp -d)
 
@@ -58,7 +58,7 @@ done
 
 # Two files at a time, because those with a network of their own mostly wait.
 TMPDIR=$place WITAN_BINARY=$witan WITAN_TESTNET=$place/.witan/local/testnet.json \
-    sh "$root/scripts/node-test.sh" "$package" --test-concurrency=2 "$package"/build/*.test.js
+    sh "$root/scripts/testing/node-test.sh" "$package" --test-concurrency=2 "$package"/build/*.test.js
 
 # The examples, as somebody would follow docs/clients.md: the package that npm packs, in a folder beside the network's.
 python3 - "$root/docs/clients.md" "$place" <<'EOF'

@@ -11,15 +11,12 @@ if [ -d "$(rustc --print target-libdir --target $target 2>/dev/null)" ]; then
     exit
 fi
 if [ ! -f "$root/installed" ]; then
-    if ! command -v micromamba >/dev/null 2>&1; then
+    # A standard library works only with the compiler that built it. Without dependencies, that uses the system's linker.
+    if ! sh "$(dirname "$0")/conda.sh" "$root" --no-deps \
+        "rust=$version" "rust-std-$(uname -m)-unknown-linux-gnu=$version" "rust-std-$target=$version"; then
         echo "Rust lacks the target $target: run \`rustup target add $target\`, or install micromamba" >&2
         exit 1
     fi
-    # An interrupted installation leaves a folder that micromamba refuses.
-    rm -rf "$root"
-    # A standard library works only with the compiler that built it. Without dependencies, that uses the system's linker.
-    micromamba create --quiet --yes --prefix "$root" --override-channels --channel conda-forge --no-deps \
-        "rust=$version" "rust-std-$(uname -m)-unknown-linux-gnu=$version" "rust-std-$target=$version" >&2
     touch "$root/installed"
 fi
 echo "$root/bin"

@@ -7,7 +7,7 @@ import json
 import pathlib
 import unittest
 
-PATH = pathlib.Path(__file__).with_name("debian-index.py")
+PATH = pathlib.Path(__file__).resolve().parents[1] / "debian-index.py"
 SPEC = importlib.util.spec_from_file_location("debian_index", PATH)
 debian_index = importlib.util.module_from_spec(SPEC)
 SPEC.loader.exec_module(debian_index)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prepares a folder with a CA and the applications, and runs the lifecycle check there. A failure keeps it.
 #
-#   scripts/lifecycle.sh target/debug/lifecycle target/release/witan [--for 30m] [--seed N] [--first ACTION,...]
+#   scripts/testing/lifecycle.sh target/debug/lifecycle target/release/witan [--for 30m] [--seed N] [--first ACTION,...]
 #       [--from /path/to/released/witan]
 set -eu
 
@@ -9,7 +9,7 @@ set -eu
 lifecycle=$(realpath -e "$1")
 witan=$(realpath -e "$2")
 shift 2
-root=$(realpath "$(dirname "$0")/..")
+root=$(realpath "$(dirname "$0")/../..")
 package=$root/clients/typescript
 pins=$root/scripts/lint/requirements.txt
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/witan/lifecycle
@@ -17,8 +17,8 @@ venv=${XDG_CACHE_HOME:-$HOME/.cache}/witan/lifecycle
 mkdir -p "$venv"
 (
     flock 9
-    sh "$root/scripts/install-clients.sh"
-    . "$root/scripts/clients-node.sh"
+    sh "$root/scripts/install/install-clients.sh"
+    . "$root/scripts/install/clients-node.sh"
     if ! cmp -s "$package/package-lock.json" "$package/node_modules/.installed"; then
         (cd "$package" && npm ci --no-audit --no-fund --loglevel=error)
         cp "$package/package-lock.json" "$package/node_modules/.installed"
@@ -30,7 +30,7 @@ mkdir -p "$venv"
         cat "$pins" "$root/clients/python/pyproject.toml" >"$venv/installed"
     fi
 ) 9>"$venv.lock"
-. "$root/scripts/clients-node.sh"
+. "$root/scripts/install/clients-node.sh"
 
 # Copies, so that edits and builds do not change a run in progress.
 folder=$(mktemp -d -t witan-lifecycle.XXXXXX)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Loads this machine's Debian package index into a local network of four validators, and checks what came out.
 
-    scripts/import-debian.py target/release/witan
+    scripts/testing/import-debian.py target/release/witan
 
 Makes the index (or, where there is none, a stand-in of the same size, and says so), starts a network on free ports in
 a temporary folder, imports, waits until all nodes report the same height, block id and state root, stops the network,
@@ -53,7 +53,7 @@ class Network:
 
 def make_file(folder):
     """The file to import, with some records more whose value is too large; its right records; how many are wrong."""
-    script = pathlib.Path(__file__).with_name("debian-index.py")
+    script = pathlib.Path(__file__).resolve().parents[1] / "debian-index.py"
     path = folder / "packages.jsonl"
     with path.open("w", encoding="utf-8") as out:
         subprocess.run([sys.executable, str(script), "--or-generate"], stdout=out, check=True)

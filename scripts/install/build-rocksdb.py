@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """Compiles RocksDB before cargo would, in a fraction of the time.
 
-    scripts/build-rocksdb.py target
+    scripts/install/build-rocksdb.py target [--locate]
 
 Its crate compiles 340 files one by one, and most of that time goes into reading the same headers for each. RocksDB can as well be compiled
 in a few large pieces. This does so with the sources and the options of the crate, once for each version, into `rocksdb/` in the build
-folder, and names the result in `.cargo/rocksdb.toml`, where every cargo command of this checkout finds it. Without that file, or on
-other systems than Linux on x86-64, the crate compiles RocksDB itself.
+folder, and prints the library's path for rocksdb.py. With --locate, it only prints the path.
 """
 
 import hashlib
@@ -19,8 +18,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-CHECKOUT = pathlib.Path(__file__).resolve().parent.parent
-SETTINGS = CHECKOUT / ".cargo" / "rocksdb.toml"
+CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
 # As many as keep a piece below one GB of memory.
 PIECES = 24
 PLATFORM = "x86_64-unknown-linux-gnu"
@@ -29,7 +27,7 @@ PLATFORM = "x86_64-unknown-linux-gnu"
 # programs alone, so no function can be replaced from outside and each may be inlined; and nobody reads the counters that each thread would keep.
 OPTIONS = """-O2 -ffunction-sections -fdata-sections -fPIE -w -std=c++20 -include cstdint -march=x86-64-v2 -mpclmul
     -DNPERF_CONTEXT -DNIOSTATS_CONTEXT
-    -DNDEBUG -DLZ4 -DZSTD -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
+    -DNDEBUG -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT""".split()
 
 
@@ -71,30 +69,24 @@ def build(compiler, source, includes, library):
             for output in workers.map(compile_piece, enumerate(parts)):
                 objects.append(output)
                 elapsed = divmod(round(time.monotonic() - started), 60)
-                print("   RocksDB: %d of %d parts after %d min %d s" % (len(objects), len(parts), *elapsed), flush=True)
+                print("   RocksDB: %d of %d parts after %d min %d s" % (len(objects), len(parts), *elapsed), file=sys.stderr)
         whole = pathlib.Path(folder, library.name)
         subprocess.run(["ar", "crs", whole, *objects], check=True)
         whole.rename(library)
 
 
-def main(build_folder):
-    if sys.platform != "linux" or os.uname().machine != "x86_64" or "ROCKSDB_LIB_DIR" in os.environ:
-        return
-    found = crates()
-    source = found["librocksdb-sys"]
+def main(build_folder, *options):
+    source = crates()["librocksdb-sys"]
     folders = [source, source / "rocksdb", source / "rocksdb" / "include"]
-    folders += [found["lz4-sys"] / "liblz4" / "lib", found["zstd-sys"] / "zstd" / "lib"]
     includes = ["-I%s" % folder for folder in folders]
     compiler = os.environ.get("CXX", "c++").split()
     version = subprocess.run([*compiler, "--version"], check=True, stdout=subprocess.PIPE).stdout
     name = hashlib.sha256(repr((source.name, version, OPTIONS)).encode()).hexdigest()[:16]
     library = pathlib.Path(build_folder).resolve() / "rocksdb" / name / "librocksdb.a"
-    if not library.exists():
-        print("compiling RocksDB, which takes minutes, once", flush=True)
+    if not library.exists() and "--locate" not in options:
+        print("compiling RocksDB, which takes minutes, once", file=sys.stderr)
         build(compiler, source, includes, library)
-    settings = '[env]\nROCKSDB_LIB_DIR = %s\nROCKSDB_STATIC = "1"\n' % json.dumps(str(library.parent))
-    if not SETTINGS.exists() or SETTINGS.read_text() != settings:
-        SETTINGS.write_text(settings)
+    print(library)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# For sourcing: where the machine's Node.js is too old, puts the one ahead of it that scripts/install-clients.sh brought.
+# For sourcing: where the machine's Node.js is too old, puts the one ahead of it that scripts/install/install-clients.sh brought.
 
 clients_cache=${XDG_CACHE_HOME:-$HOME/.cache}/witan/clients
 case $(uname -m) in

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Fuzzes each named target, or all of them, one per core. `make fuzz-parsers` builds the seed writer first.
 #
-#   scripts/fuzz-parsers.sh BUILD_FOLDER 5m [TARGET...]
+#   scripts/testing/fuzz-parsers.sh BUILD_FOLDER 5m [TARGET...]
 set -eu
 
 [ $# -ge 2 ] || { echo "usage: $0 BUILD_FOLDER TIME [TARGET...]" >&2; exit 2; }
@@ -14,7 +14,7 @@ case $count:$2 in
     *) seconds=$count ;;
 esac
 shift 2
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 folder=$build/fuzz
 targets=$("$build/debug/examples/fuzz_seeds" "$folder/corpus" "$@")
 
