@@ -9,6 +9,13 @@ from pathlib import Path
 
 from support import DEPLOY, WITAN, run
 
+TEST_OF_A_PROJECT = """
+def test_put(witan_network):
+    client = witan_network.client(0)
+    client.put("greeting", "hello")
+    assert client.get("greeting").value == b"hello"
+"""
+
 
 class PackageTest(unittest.TestCase):
     @classmethod
@@ -39,6 +46,18 @@ class PackageTest(unittest.TestCase):
         self.addCleanup(run, witan, "testnet", "down", cwd=empty)
         run(witan, "testnet", "up", "--detach", "--port-base", "0", cwd=empty)
         self.assertIn("committed", run(witan, "tx", "put", "a", "b", cwd=empty))
+
+    def test_the_two_wheels_give_a_python_project_its_test_network(self):
+        project = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        run("sh", DEPLOY / "wheels.sh", WITAN, project / "dist", timeout=600)
+        wheels = sorted(project.glob("dist/*.whl"))
+        self.assertEqual([wheel.name.split("-")[0] for wheel in wheels], ["witan_bin", "witan_client"])
+        run(sys.executable, "-m", "venv", project / "venv")
+        run(project / "venv/bin/pip", "install", *wheels, "pytest", timeout=600)
+        (project / "test_put.py").write_text(TEST_OF_A_PROJECT)
+        # The environment is not activated, and no other binary is in reach.
+        output = run(project / "venv/bin/pytest", cwd=project, env={"PATH": str(project / "nothing")})
+        self.assertIn(" 1 passed in ", output)
 
     def test_the_compose_setup_creates_four_validators_once(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))

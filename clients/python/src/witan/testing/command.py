@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import subprocess
+import sysconfig
 from collections.abc import Mapping, Sequence
 
 from ..errors import WitanError
@@ -18,8 +19,10 @@ class NetworkError(WitanError):
 def find_binary(given: Argument | None) -> str:
     """Returns an absolute path, because tests change the working directory."""
     name = os.fspath(given or os.environ.get("WITAN_BINARY") or "witan")
-    if not (found := shutil.which(name)):
-        raise NetworkError(f"cannot find the executable {name}: put `witan` on the PATH, or set WITAN_BINARY")
+    # The wheel `witan-bin` installs into this environment, which is on the PATH only while it is activated.
+    if not (found := shutil.which(name) or shutil.which(name, path=sysconfig.get_path("scripts"))):
+        advice = "install the wheel witan-bin, put `witan` on the PATH, or set WITAN_BINARY"
+        raise NetworkError(f"cannot find the executable {name}: {advice}")
     return os.path.abspath(found)
 
 

@@ -25,8 +25,8 @@ class TemporaryNetwork:
     `stop` or the end of a `with` block removes it, and so does the end of this process, even by SIGKILL.
 
     `nodes`, `shards`, `engine` and `permissioned` are those options of `witan testnet up`, and `args` holds any
-    others. The default `binary` is `WITAN_BINARY`, or else `witan` on the PATH. `timeout` limits the start and each
-    command, in seconds.
+    others. The default `binary` is `WITAN_BINARY`, or else `witan` on the PATH or in this Python environment.
+    `timeout` limits the start and each command, in seconds.
     """
 
     def __init__(
