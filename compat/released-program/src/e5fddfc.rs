@@ -1,4 +1,4 @@
-//! What release 0.1.2 added.
+//! The items that release 0.1.2 added.
 
 mod contract;
 mod ledger;
