@@ -132,9 +132,9 @@ async fn send_through(
     decide(&Writer::connect(vec![client], testnet.secret(signer)).await?, ops).await
 }
 
-/// Signs anew after a lock conflict or an expiry, which have no effect and are not the contract's doing.
+/// Waits for every shard, so that later reads see the writes. Signs anew after a lock conflict or an expiry, which have no effect and are not the contract's doing.
 async fn decide(writer: &Writer, ops: Vec<Op>) -> Result<TxStatusView, WriteError> {
-    until("a transaction is decided", async || match writer.send(Vec::new(), ops.clone()).await {
+    until("a transaction is decided", async || match writer.send_applied(Vec::new(), ops.clone()).await {
         Err(error) if error.is_conflict() || refusal_of(&error) == Some("EXPIRED") => Err(error.into()),
         result => Ok(result),
     })
