@@ -213,7 +213,8 @@ struct Running {
     commands: SyncSender<Command>,
     shared: Arc<Shared>,
     background: Background,
-    rpc: RpcServer,
+    /// An error here ends the node, but the other parts run by then and must stop in order.
+    rpc: Result<RpcServer, NodeError>,
     network: Network,
     network_runtime: Runtime,
     rpc_runtime: Runtime,
@@ -272,14 +273,11 @@ impl Starting<'_> {
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend.strict_reader.fallback), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
         self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers, &token_files);
-        let rpc = self.start_rpc(&rpc_runtime, rpc_config, tls, token_files, backend)?;
-        tracing::info!(
-            node = %self.keys.node_id(),
-            chain = %self.genesis.chain(),
-            rpc = %rpc.local_addr(),
-            p2p = %network.listen_address(),
-            "started"
-        );
+        let rpc = self.start_rpc(&rpc_runtime, rpc_config, tls, token_files, backend);
+        if let Ok(rpc) = &rpc {
+            let (node, chain) = (self.keys.node_id(), self.genesis.chain());
+            tracing::info!(%node, %chain, rpc = %rpc.local_addr(), p2p = %network.listen_address(), "started");
+        }
         Ok(Running {
             event_loop,
             commands,
@@ -603,14 +601,16 @@ impl Running {
     /// Serves until a signal arrives or the event loop exits, then shuts down in order: clears readiness, stops RPC,
     /// stops the loop after its final messages and writes, and closes the network after flushing it.
     fn serve(self, signals: &Signals) -> Result<(), NodeError> {
-        let shared = Arc::clone(&self.shared);
-        self.network_runtime.spawn(service::feed_watchdog(move || shared.is_live()));
-        service::started();
-        signals.wait_for_stop(|| self.event_loop.is_finished());
+        if self.rpc.is_ok() {
+            let shared = Arc::clone(&self.shared);
+            self.network_runtime.spawn(service::feed_watchdog(move || shared.is_live()));
+            service::started();
+        }
+        signals.wait_for_stop(|| self.rpc.is_err() || self.event_loop.is_finished());
         service::stopping();
         self.shared.stop();
         self.background.cancel();
-        self.rpc_runtime.block_on(self.rpc.stop());
+        let served = self.rpc.map(|rpc| self.rpc_runtime.block_on(rpc.stop()));
         // The send fails if the loop has already exited.
         drop(self.commands.send(Command::Stop));
         let end = self.event_loop.join().map_err(|_| NodeError::Panicked)?;
@@ -621,6 +621,7 @@ impl Running {
         self.rpc_runtime.shutdown_timeout(CLOSE_TIMEOUT);
         self.network_runtime.shutdown_background();
         self.shared.tracer.iter().for_each(Tracer::shutdown);
+        let end = served.and(end);
         match &end {
             Ok(()) => tracing::info!("stopped"),
             Err(error) => tracing::error!(%error, "stopped"),

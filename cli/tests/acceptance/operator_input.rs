@@ -50,5 +50,6 @@ fn a_node_runs_on_host_names_and_on_mounted_secrets_once_they_are_allowed() {
         let _taken = std::net::TcpListener::bind(("127.0.0.1", port)).unwrap();
         let started = run(&["start", "--home", text(&home), "--set", "rpc.auth=rpc.token"]).await;
         assert!(started.stderr.lines().last().unwrap().contains(&port.to_string()), "{started:?}");
+        assert!(started.stderr.contains("stopped"), "the event loop was left running: {started:?}");
     });
 }
