@@ -4,7 +4,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use witan_consensus::engine::Instance;
 use witan_consensus::guard::Guard;
 use witan_types::codec::bounded;
-use witan_types::genesis::MAX_GROUPS;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{Epoch, GroupId, PublicKey};
 
 /// A signer's keys, and how far they have signed.
@@ -14,7 +14,7 @@ pub struct SignerView {
     #[borsh(deserialize_with = "bounded::<{ SignerView::MAX_KEYS }, _, _>")]
     pub keys: Vec<PublicKey>,
     /// The latest epoch in which each of them has signed for each group.
-    #[borsh(deserialize_with = "bounded::<{ SignerView::MAX_KEYS * MAX_GROUPS }, _, _>")]
+    #[borsh(deserialize_with = "bounded::<{ SignerView::MAX_KEYS * MAX_GROUP_IDS }, _, _>")]
     pub epochs: Vec<(PublicKey, GroupId, Epoch)>,
 }
 
@@ -34,5 +34,18 @@ impl SignerView {
 
     pub(crate) fn signs_for(&self, key: &PublicKey, instance: &Instance) -> bool {
         self.keys.contains(key) && self.epoch(key, instance.group) <= instance.epoch
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_view_of_a_signer_that_has_served_every_group_number_decodes() {
+        let keys = vec![PublicKey([1; 32]), PublicKey([2; 32])];
+        let epochs = keys.iter().flat_map(|key| (0..=255).map(|group| (*key, GroupId(group), Epoch(1))));
+        let view = SignerView { epochs: epochs.collect(), keys };
+        assert_eq!(SignerView::try_from_slice(&witan_types::codec::encode(&view)).unwrap(), view);
     }
 }

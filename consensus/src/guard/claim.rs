@@ -6,7 +6,7 @@ use crate::hotstuff::HotStuff;
 use crate::pbft::Pbft;
 use crate::planted::Planted;
 use borsh::BorshDeserialize;
-use witan_types::genesis::MAX_GROUPS;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{
     Account, Action, BatchName, ChainId, Domain, Epoch, GroupId, Height, Outcome, PublicKey, Role,
     Transaction,
@@ -41,7 +41,7 @@ pub(super) fn parse(
         return Err(Refusal::OtherChain);
     }
     // Each group costs memory.
-    require((domain.group.0 as usize) < MAX_GROUPS)?;
+    require((domain.group.0 as usize) < MAX_GROUP_IDS)?;
     let claim = match domain.role {
         Role::Transaction => {
             let transaction: Transaction = decode(statement)?;

@@ -191,7 +191,7 @@ fn only_a_validators_statements_are_signed() {
         engine(EngineKind::HotStuff, 2, 1).into(),
         engine(EngineKind::HotStuff, 1, 4).into(),
         in_role(Role::Seal).signing_bytes(&other_epoch).into(),
-        seal_in(Instance { group: GroupId(65), ..FIRST }, 1, 1),
+        seal_in(Instance { group: GroupId(256), ..FIRST }, 1, 1),
         vote(5, 1, 5),
     ];
     unknown.extend(known.iter().map(|it| Unsigned::from([&it.bytes[..], &[0]].concat())));
@@ -202,7 +202,7 @@ fn only_a_validators_statements_are_signed() {
 #[test]
 fn keys_and_groups_are_guarded_apart() {
     let mut guard = Guard::open(CHAIN, []).unwrap();
-    let (other, later) = (PublicKey([8; 32]), Instance { group: GroupId(2), epoch: Epoch(9), ..FIRST });
+    let (other, later) = (PublicKey([8; 32]), Instance { group: GroupId(255), epoch: Epoch(9), ..FIRST });
     for (key, statement) in [(KEY, seal_in(later, 1, 3)), (KEY, seal(1, 1)), (other, seal(1, 2))] {
         guard.admit(&Request { key, statement }).unwrap();
     }
