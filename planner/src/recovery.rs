@@ -6,6 +6,7 @@
 mod base;
 mod branches;
 mod members;
+mod neighbours;
 mod numbers;
 mod survey;
 
@@ -85,7 +86,12 @@ pub fn recover_group(reports: &[Report], group: GroupId, request: &Request) -> R
         return Err(Refusal::FailsOver { group: group.id, node: host.report.name.clone() });
     }
     base::find(&group)?;
-    step(&group, request, None)
+    let step = step(&group, request, None)?;
+    // A recovery of the root group removes every missing validator.
+    if group.id != GroupId::ROOT && !request.force {
+        neighbours::require_witnesses(&group)?;
+    }
+    Ok(step)
 }
 
 /// The next step of the recovery of every group that lacks a quorum: first the root group, then each shard.
@@ -108,27 +114,45 @@ pub fn recover_all(reports: &[Report], request: &Request) -> Result<Step, Refusa
     if root.is_changing() {
         return Ok(root_is_changing());
     }
+    // Shards whose missing members may have acted on lost blocks go first, and no other goes without them.
+    let (doubtful, others): (Vec<_>, Vec<_>) =
+        shards().partition(|shard| !request.force && neighbours::unseen_members(shard).is_some());
+    let mut first = None;
+    for shard in &doubtful {
+        match shard_step(shard, request, root.latest.generation)? {
+            wait @ Step::Wait(_) => return Ok(wait),
+            step => first = first.or(Some(step)),
+        }
+    }
+    if let Some(step) = first {
+        return Ok(step);
+    }
     let mut otherwise = Ok(Step::Done);
-    for shard in shards() {
-        if let Some(reason) = shard.delay(request.force) {
-            otherwise = otherwise.and(Ok(Step::Wait(reason)));
-        } else if shard.quorum_witness().is_none() {
-            let members = members::planned(&shard, request)?;
-            let request = Request { members, engine: None, epoch: None, ..request.clone() };
-            // A shard that lacks a signer or is beyond recovery must not keep the others down.
-            match step(&shard, &request, Some(root.latest.generation)) {
-                Ok(wait @ Step::Wait(_)) if !shard.without_signer(|_| true).is_empty() => {
-                    otherwise = otherwise.and(Ok(wait));
-                }
-                Ok(step) => return Ok(step),
-                Err(refusal) => otherwise = otherwise.and(Err(refusal)),
-            }
+    for shard in &others {
+        // A shard that is starting, lacks a signer or is beyond recovery must not keep the others down.
+        let may_skip = shard.delay(request.force).is_some() || !shard.without_signer(|_| true).is_empty();
+        match shard_step(shard, request, root.latest.generation) {
+            Ok(Step::Done) => {}
+            Ok(wait @ Step::Wait(_)) if may_skip => otherwise = otherwise.and(Ok(wait)),
+            Ok(step) => return Ok(step),
+            Err(refusal) => otherwise = otherwise.and(Err(refusal)),
         }
     }
     if otherwise == Ok(Step::Done) {
         members::require_replaced(survey.reference, request)?;
     }
     otherwise
+}
+
+/// The next step of one shard in [`recover_all`].
+fn shard_step(shard: &Group<'_>, request: &Request, root_generation: u32) -> Result<Step, Refusal> {
+    if let Some(reason) = shard.delay(request.force) {
+        return Ok(Step::Wait(reason));
+    } else if shard.quorum_witness().is_some() {
+        return Ok(Step::Done);
+    }
+    let members = members::planned(shard, request)?;
+    step(shard, &Request { members, engine: None, epoch: None, ..request.clone() }, Some(root_generation))
 }
 
 /// A group's recovery as if no step had to precede it, for a dry run. Those steps may change its epoch.
@@ -161,6 +185,9 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
     let straddler = group.hosts.iter().find(|it| it.replica.sealed_height < base && it.replica.height > base);
     if let Some(host) = straddler.filter(|_| !request.force) {
         return Ok(Step::Wait(format!("{} is fetching seals of group {}", host.report.name, group.id)));
+    }
+    if let Some(other) = neighbours::lagging(group).filter(|_| !request.force) {
+        return Ok(Step::Wait(format!("no responding node has caught up with group {other}")));
     }
     if let Some(reason) = missing_signers(group, &plan.recovery).filter(|_| !request.force) {
         return Ok(Step::Wait(reason));
@@ -219,6 +246,11 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
     roster.after(&action).map_err(Refusal::Invalid)?;
     let mut notes = [losses(group, base), member_notes, consequences(group, generation)].concat();
     notes.extend(missing_signers(group, &recovery).map(|reason| format!("Warning: {reason}.")));
+    if group.id != GroupId::ROOT {
+        notes.extend(neighbours::doubts(group).map(|(other, members)| {
+            format!("Warning: keep {members} stopped until group {other} is recovered too.")
+        }));
+    }
     if request.force {
         notes.push(
             "Warning: --force may hide that another group has acted on a lost block. The two could then no longer \

@@ -217,6 +217,20 @@ pub enum Refusal {
         /// The generation according to the operator's clock.
         now: u32,
     },
+    /// Another shard has no quorum, and its missing members may have acted on a block that the recovery would drop.
+    #[error(
+        "refused: group {other} has no quorum either, and its missing members ({members}) may have acted on \
+         blocks of group {group} that no responding node holds. Dropping those could apply half a transaction. \
+         Start the members and name them with --rpc, or if they are lost for good, recover both groups with --all"
+    )]
+    Unwitnessed {
+        /// The group.
+        group: GroupId,
+        /// The other shard.
+        other: GroupId,
+        /// The names of its missing members.
+        members: String,
+    },
 }
 
 impl Refusal {

@@ -603,3 +603,53 @@ fn an_enacted_recovery_is_not_replaced_before_the_replicas_know_it() {
     network.replicas(ONE).for_each(|it| it.highest_generation = 7);
     planned(next(&network));
 }
+
+/// Shard 1 has lost its logs. Shard 2 has no quorum without n3, which is down, and the other nodes only follow it.
+fn beside_a_shard_of(members: &[&str]) -> Network {
+    let mut network = Network::four().without("n3").losing(&[ONE, TWO]);
+    network.latest(TWO).for_each(|it| it.members = members.iter().map(|name| (*name).into()).collect());
+    network.replicas(TWO).for_each(|it| it.standing = Standing::Follower);
+    network.latest(ONE).for_each(|it| it.members.truncate(1));
+    network
+}
+
+#[test]
+fn a_shard_is_not_recovered_alone_while_missing_members_of_another_may_know_more() {
+    let alone = |network: &Network| recover_group(&network.0, ONE, &request());
+    let refusal = Err(Refusal::Unwitnessed { group: ONE, other: TWO, members: "n3".into() });
+    assert_eq!(alone(&beside_a_shard_of(&["n3"])), refusal);
+    planned(recover_group(&beside_a_shard_of(&["n3"]).0, ONE, &Request { force: true, ..request() }));
+    planned(alone(&beside_a_shard_of(&["n2"])));
+
+    let mut network = beside_a_shard_of(&["n2", "n3"]);
+    network.replica(2, TWO).standing = Standing::Lost;
+    assert_eq!(alone(&network), refusal, "n2 has forgotten what it sealed");
+    network.replica(2, TWO).standing = Standing::Voting;
+    planned(alone(&network));
+    network.latest(TWO).for_each(|it| it.starting = true);
+    assert_eq!(alone(&network), refusal, "the running epoch may have other members");
+
+    let mut network = beside_a_shard_of(&["n3"]);
+    network.0.iter_mut().for_each(|it| it.roster.validators.truncate(3));
+    network.0.iter_mut().flat_map(|it| &mut it.roster.groups).for_each(|it| it.places.truncate(3));
+    planned(alone(&network));
+}
+
+#[test]
+fn such_a_shard_is_recovered_first_and_no_other_without_it() {
+    let mut network = beside_a_shard_of(&["n3"]);
+    assert_eq!(planned(next(&network)).recovery.group, TWO);
+    network.latest(ONE).for_each(|it| it.members = vec!["n3".into()]);
+    assert!(says(&planned(next(&network)), "keep n3 stopped until group 2"));
+    network.replicas(TWO).for_each(|it| it.log = None);
+    assert_eq!(next(&network), Err(Refusal::NoMembers(TWO)));
+}
+
+#[test]
+fn a_recovery_waits_for_a_current_copy_of_each_running_shard() {
+    let mut network = Network::four().losing(&[ONE]);
+    network.replicas(TWO).for_each(|it| it.is_current = false);
+    assert_eq!(next(&network), Ok(Step::Wait("no responding node has caught up with group 2".into())));
+    network.replica(1, TWO).is_current = true;
+    planned(next(&network));
+}
