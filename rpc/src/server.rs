@@ -53,3 +53,10 @@ pub use metrics::{start_metrics, start_metrics_with_probes};
 pub use tls::{TlsIdentity, TlsIdentityError, Validity};
 pub use tokens::Tokens;
 pub use trace_context::traceparent;
+
+/// The pure logic of subscriptions, for the simulator. It is not part of the API.
+#[doc(hidden)]
+pub mod simulated {
+    pub use super::subscriptions::cursors::{Cursors, Subject};
+    pub use super::subscriptions::vacancies::{Tenures, complete_positions};
+}

@@ -3,10 +3,11 @@
 
 mod chain;
 mod consensus;
-mod cursors;
+pub(super) mod cursors;
 mod outlet;
 mod pages;
 mod transaction;
+pub(super) mod vacancies;
 
 use super::dispatch::Asked;
 use super::handlers::Service;

@@ -2,6 +2,7 @@
 
 use super::cursors::{Cursors, Subject, block, listed};
 use super::pages::{Page, Reading};
+use super::vacancies::complete_positions;
 use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::{NotReady, RpcError};
@@ -89,7 +90,13 @@ impl Chains {
             if group.is_none() && subject != Subject::Blocks {
                 backend.hosts_all()?;
             }
-            Ok((Cursors::open(subject, (group, since.clone()), &heads, &shards)?, lineages, heads, shards))
+            let since = match &since {
+                Some(_) if group.is_none() && subject == Subject::State => {
+                    Some(Since::Bookmarks(complete_positions(&given, &shards, backend.as_ref())?))
+                }
+                since => since.clone(),
+            };
+            Ok((Cursors::open(subject, (group, since), &heads, &shards)?, lineages, heads, shards))
         };
         let deadline = Instant::now() + CATCH_UP_TIME;
         let (cursors, lineages, heads, shards) = loop {

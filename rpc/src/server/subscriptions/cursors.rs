@@ -15,14 +15,18 @@ const VACATED: u32 = Position::FIRST_MARKER;
 
 /// What a subscription reads, which decides the blocks that it needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Subject {
+pub enum Subject {
+    /// Every block.
     Blocks,
+    /// The transactions that blocks decide.
     Account,
+    /// The changes of keys.
     State,
 }
 
+/// A subscription's next position in each group.
 #[derive(Debug)]
-pub(super) struct Cursors {
+pub struct Cursors {
     subject: Subject,
     covers_all: bool,
     positions: BTreeMap<GroupId, Position>,
@@ -30,7 +34,10 @@ pub(super) struct Cursors {
 
 impl Cursors {
     /// Finds the start in each group. `heads` are the tips of the hosted groups that the subscription covers.
-    pub(super) fn open(
+    ///
+    /// # Errors
+    /// If the node cannot deliver everything after the given positions.
+    pub fn open(
         subject: Subject,
         (group, since): (Option<GroupId>, Option<Since>),
         heads: &Heights,
@@ -86,11 +93,12 @@ impl Cursors {
     }
 
     /// The positions that name a block to read.
-    pub(super) fn readable(&self) -> Vec<Position> {
+    pub fn readable(&self) -> Vec<Position> {
         self.all().filter(|position| is_readable(*position)).collect()
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = Position> {
+    /// The positions in all groups, markers included.
+    pub fn all(&self) -> impl Iterator<Item = Position> {
         self.positions.values().copied()
     }
 
@@ -98,7 +106,8 @@ impl Cursors {
         self.positions.get(&group).copied()
     }
 
-    pub(super) fn set(&mut self, position: Position) {
+    /// Moves the cursor of a group.
+    pub fn set(&mut self, position: Position) {
         self.positions.insert(position.group, position);
     }
 
@@ -108,25 +117,29 @@ impl Cursors {
     }
 
     /// Whether a shard may still have events below `height`. One that is not known yet may.
-    pub(super) fn is_before(&self, group: GroupId, height: Height) -> bool {
+    pub fn is_before(&self, group: GroupId, height: Height) -> bool {
         match self.positions.get(&group) {
             Some(position) => is_readable(*position) && position.height < height,
             None => self.covers_all,
         }
     }
 
-    /// Starts on new shards and ends retired ones. Fails if the subscriber may need blocks that this node lacks.
-    pub(super) fn reconcile(&mut self, shards: &[ShardHistory]) -> Result<(), RpcError> {
+    /// Starts on new shards and ends retired ones.
+    ///
+    /// # Errors
+    /// If the subscriber may need blocks that this node lacks.
+    pub fn reconcile(&mut self, shards: &[ShardHistory]) -> Result<(), RpcError> {
         let is_unlisted = |it: &&ShardHistory| self.covers_all && !self.positions.contains_key(&it.group);
         let unlisted: Vec<&ShardHistory> = shards.iter().filter(is_unlisted).collect();
         for shard in unlisted.iter().filter(|it| it.is_added && it.tip.is_ok()) {
             self.set(block(shard.group, 1));
         }
+        // First, because a marker does not show whether its shard has gained slots since.
+        shards.iter().try_for_each(|shard| self.resolve_if_vacated(shard))?;
         if self.needs_all() {
             // Slots tend to move to newer shards, whose positions decide for the older ones.
             unlisted.iter().rev().try_for_each(|shard| self.skip_if_bygone(shard))?;
         }
-        shards.iter().try_for_each(|shard| self.resolve_if_vacated(shard))?;
         shards.iter().try_for_each(|shard| self.end_if_read(shard))
     }
 
@@ -204,12 +217,16 @@ pub(super) fn block(group: GroupId, height: Height) -> Position {
 }
 
 fn vacated(shard: &ShardHistory) -> Position {
-    let count = u32::try_from(shard.departures.len()).unwrap_or(0);
-    Position { group: shard.group, height: 0, index: VACATED | count }
+    vacated_after(shard.group, shard.departures.len())
 }
 
-/// The inverse of [`vacated`].
-fn departures_before(position: Position) -> Option<usize> {
+/// The marker of a shard that was empty after this many departures.
+pub(super) fn vacated_after(group: GroupId, departures: usize) -> Position {
+    Position { group, height: 0, index: VACATED | u32::try_from(departures).unwrap_or(0) }
+}
+
+/// The inverse of [`vacated_after`].
+pub(super) fn departures_before(position: Position) -> Option<usize> {
     let count = position.index.checked_sub(VACATED).filter(|_| position.height == 0 && !position.is_end())?;
     count.try_into().ok()
 }
@@ -219,7 +236,7 @@ fn is_readable(position: Position) -> bool {
 }
 
 /// `None` until this node's replica has handed off all these slots.
-fn last_freeze(departures: &[Departure]) -> Option<Height> {
+pub(super) fn last_freeze(departures: &[Departure]) -> Option<Height> {
     departures.iter().try_fold(0, |last, it| it.frozen_at.map(|height| height.max(last)))
 }
 
@@ -245,7 +262,7 @@ fn lags(shard: &ShardHistory) -> RpcError {
     syncing(format!("this node has not caught up with the moves out of shard {}", shard.group))
 }
 
-fn syncing(detail: String) -> RpcError {
+pub(super) fn syncing(detail: String) -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail }
 }
 
