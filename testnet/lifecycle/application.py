@@ -129,6 +129,10 @@ class Application:
                 return {"is": "held", "held": not self._lease.lost}
             case "release" if self._lease:
                 return {"is": "held", "held": await self._lease.release()}
+            case "scan":
+                scan = client.scan(request["prefix"], page_size=5, consistent=True)
+                found = [entry(read) async for read in scan]
+                return {"is": "scanned", "entries": found, "positions": [asdict(it) for it in await scan.positions()]}
             case "follow":
                 return await self._follow(client, request)
         raise ValueError(f"unexpected request: {request}")

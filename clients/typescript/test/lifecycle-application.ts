@@ -43,6 +43,7 @@ type Request =
   | { op: "lock"; key: string; ttlMs: number; waitMs: number }
   | { op: "hold"; waitMs: number }
   | { op: "release" }
+  | { op: "scan"; prefix: string }
   | Follow
   | Pay;
 
@@ -115,6 +116,17 @@ async function pay(nodes: Nodes, { tokens, input }: Pay): Promise<object> {
 function balances(values: Uint8Array[]): object {
   const amount = (bytes: Uint8Array) => bytes.reduceRight((sum, byte) => (sum << 8n) + BigInt(byte), 0n);
   return { is: "balances", balances: values.map((bytes) => String(amount(bytes))) };
+}
+
+async function scan(client: witan.WitanClient, prefix: string): Promise<object> {
+  const params = { prefix, encoding, consistent: true, limit: 5 } as const;
+  let page = await client.call("state_scan", params);
+  const entries = page.items.map(entry);
+  while (page.nextCursor) {
+    page = await client.call("state_scan", { ...params, cursor: page.nextCursor });
+    entries.push(...page.items.map(entry));
+  }
+  return { is: "scanned", entries, positions: page.positions };
 }
 
 async function collect(mirror: Mirror): Promise<void> {
@@ -195,6 +207,8 @@ async function handle(nodes: Nodes, request: Request): Promise<object> {
       return { is: "held", held: lease?.signal.aborted === false };
     case "release":
       return { is: "held", held: await lease?.release() };
+    case "scan":
+      return scan(client, request.prefix);
     case "follow":
       return follow(client, request);
   }

@@ -29,9 +29,6 @@ pub(crate) const SIGNED_NODES: [&str; 2] = ["n0", "n1"];
 pub(crate) const THROTTLED_ACCOUNT: usize = 4;
 /// The development account that deploys the tokens.
 pub(crate) const ISSUER_ACCOUNT: usize = 6;
-/// Each shard lacks one validator.
-const LAYOUT: &str = "--nodes 5 --shards 3 --permissioned --group-engines 2=pbft,3=raft \
-                      --group-nodes 1=n0+n2+n3+n4,2=n0+n1+n3+n4,3=n0+n1+n2+n4";
 /// Blocks of ports, below those that other local networks pick. A stopped node's ports thus stay free.
 const PORTS: std::ops::Range<u16> = 10_000..20_000;
 const PORTS_PER_RUN: usize = 1000;
@@ -86,6 +83,7 @@ impl Cluster {
         binary: &Path,
         released: Option<&Path>,
         seed: u64,
+        layout: &str,
     ) -> Fallible<Cluster> {
         let reserve = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
         let reservation = PORTS.step_by(PORTS_PER_RUN).find_map(reserve).ok_or("too many runs at once")?;
@@ -100,8 +98,9 @@ impl Cluster {
             _port_reservation: reservation,
         };
         let lifetime = MAX_TX_LIFETIME.as_secs();
-        let up =
-            format!("testnet up -d {LAYOUT} --seed {seed} --port-base {port} --max-tx-lifetime {lifetime}s");
+        let up = format!(
+            "testnet up -d --permissioned {layout} --seed {seed} --port-base {port} --max-tx-lifetime {lifetime}s"
+        );
         let added = async {
             cluster.witan(&up).await?;
             cluster.witan("testnet add").await

@@ -100,7 +100,9 @@ impl<'a> Line<'a> {
     /// The lists in the reply.
     fn lists(self) -> Vec<&'a Entry> {
         let mut entries: Vec<&Entry> = match &self.call.reply {
-            Reply::Outcome { reads: entries, .. } | Reply::Entries { entries } => entries.iter().collect(),
+            Reply::Outcome { reads: entries, .. }
+            | Reply::Entries { entries }
+            | Reply::Scanned { entries, .. } => entries.iter().collect(),
             Reply::Changes { changes, .. } => {
                 changes.iter().flat_map(|it| [&it.previous, &it.entry]).collect()
             }

@@ -16,6 +16,7 @@ mod protocol;
 mod released;
 mod run;
 mod rust_application;
+mod shape;
 mod tokens;
 mod usage;
 mod workload;

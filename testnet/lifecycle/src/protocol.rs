@@ -116,6 +116,10 @@ pub(crate) enum Request {
         wait_ms: u64,
     },
     Release,
+    /// Scans a prefix consistently.
+    Scan {
+        prefix: String,
+    },
     /// Collects changes for a while. With `open`, it first replaces the prefix's subscription with one from `positions`.
     Follow {
         prefix: String,
@@ -158,6 +162,10 @@ pub(crate) enum Reply {
     },
     Held {
         held: bool,
+    },
+    Scanned {
+        entries: Vec<Entry>,
+        positions: Value,
     },
     Changes {
         changes: Vec<Change>,

@@ -5,6 +5,7 @@ use crate::cluster::Cluster;
 use crate::history::{CLIENTS, Event, Recorder, UPGRADE};
 use crate::nemesis::Nemesis;
 use crate::operator::{Action, Operator};
+use crate::shape::Shape;
 use crate::workload::Workloads;
 use crate::{Fallible, judge, released, tokens, usage};
 use futures::future::try_join_all;
@@ -34,7 +35,7 @@ pub(crate) struct Options {
     /// The least duration, up to 2h; a run also lasts until it has covered everything
     #[arg(long = "for", default_value = "0s", value_parser = humantime::parse_duration)]
     duration: Duration,
-    /// Selects the actions, faults and requests, but not their timing [default: random]
+    /// Selects the network's shape, the actions, faults and requests, but not their timing [default: random]
     #[arg(long)]
     seed: Option<u64>,
     /// The binary of an earlier release, as an absolute path, which creates the network before it is upgraded
@@ -63,11 +64,14 @@ pub(crate) async fn run(options: &Options) -> Fallible {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (mut terminate, mut hangup) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
     let history = Recorder::create(&options.folder.join("history.jsonl"))?;
-    let cluster = Cluster::create(&options.folder, &options.witan, options.from.as_deref(), seed).await?;
+    let shape = Shape::draw(seed, options.duration)?;
+    println!("{shape:?}");
+    let (folder, released) = (&options.folder, options.from.as_deref());
+    let cluster = Cluster::create(folder, &options.witan, released, seed, &shape.layout).await?;
     let applications = spawn_applications(options, &cluster, &history)?;
     let run = Run { cluster: &cluster, history: &history, applications, seed, is_measuring: false.into() };
     let result = tokio::select! {
-        result = Box::pin(run.play(options)) => result,
+        result = Box::pin(run.play(options, &shape)) => result,
         result = try_join_all(run.applications.iter().map(Application::receive)) => result.map(drop),
         _ = interrupt.recv() => Err("interrupted".into()),
         _ = terminate.recv() => Err("terminated".into()),
@@ -110,7 +114,7 @@ impl Run<'_> {
         self.is_measuring.get() && name == usage::MEASURED_NODE
     }
 
-    async fn play(&self, options: &Options) -> Fallible {
+    async fn play(&self, options: &Options, shape: &Shape) -> Fallible {
         self.cluster.launch().await?;
         let workloads = Workloads::new(self)?;
         if options.from.is_some() {
@@ -119,6 +123,10 @@ impl Run<'_> {
         let began_us = self.history.now_us();
         Box::pin(workloads.tally_during(self.cluster.upgrade())).await?;
         self.history.step(UPGRADE.into(), "chain upgrade".into(), began_us)?;
+        self.cluster.settle().await?;
+        let began_us = self.history.now_us();
+        shape.apply(self.cluster).await?;
+        self.history.step("Shape".into(), "the parameters and shard numbers are set".into(), began_us)?;
         self.cluster.settle().await?;
         Box::pin(tokens::deploy(self.cluster)).await?;
         let operate = async {

@@ -31,6 +31,8 @@ use witan_rpc::{
 use witan_types::{Hash, SecretKey, SignedTransaction, Wire as _};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Small, so that a scan has several pages.
+const SCAN_PAGE: u32 = 5;
 
 struct State {
     key: SecretKey,
@@ -129,6 +131,7 @@ impl State {
                 drop(stop);
                 Ok(Reply::Held { held: task.await?.release().await? })
             }
+            Request::Scan { prefix } => scan(node, prefix).await,
             Request::Follow { prefix, open, positions, wait_ms } => {
                 let kept = self.subscriptions.borrow_mut().remove(&prefix).filter(|_| !open);
                 let mut subscription = match kept {
@@ -197,7 +200,23 @@ async fn scan_counters(node: &Client, round: u64, limit: u32, reverse: bool) -> 
         cursor = page.next_cursor;
         // A scan that repeats keys might never end, and the judge rejects it anyway.
         if cursor.is_none() || counters.len() > bank::keys(round).len() {
-            return Ok(Reply::Counters { counters, shards: page.positions.len() });
+            let shards = page.positions.iter().filter(|it| it.height > 0).count();
+            return Ok(Reply::Counters { counters, shards });
+        }
+    }
+}
+
+async fn scan(node: &Client, prefix: String) -> Fallible<Reply> {
+    let (range, mut entries, mut cursor) = (ScanRange::prefix(prefix.into_bytes()), Vec::new(), None);
+    loop {
+        let page = node.scan_consistently((&range, Order::Asc), SCAN_PAGE, cursor).await?;
+        entries.extend(page.items.iter().map(|item| Entry {
+            version: Some(Version(item.version)).filter(|_| !item.provisional),
+            ..scanned(item)
+        }));
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Ok(Reply::Scanned { entries, positions: serde_json::to_value(page.positions)? });
         }
     }
 }

@@ -157,11 +157,14 @@ impl<'a> Workloads<'a> {
         Ok(())
     }
 
-    /// Mirrors all keys, and separately one lane, for which the other shards are quiet. It ends only with an error.
+    /// Mirrors all keys, and separately one lane, for which the other shards are quiet, and three lanes from scans. It ends
+    /// only with an error.
     pub(crate) async fn mirror(&self) -> Fallible {
-        let wide = self.workers("mirror all").map(|worker| mirrors::follow(worker, PREFIX.into()));
-        let narrow = self.workers("mirror lane").map(|worker| mirrors::follow(worker, lane_prefix(0)));
-        try_join_all(wide.chain(narrow)).await.map(drop)
+        let wide = self.workers("mirror all").map(|worker| mirrors::follow(worker, PREFIX.into(), false));
+        let narrow = self.workers("mirror lane").map(|worker| mirrors::follow(worker, lane_prefix(0), false));
+        let scanning =
+            self.workers("mirror scans").map(|it| mirrors::follow(it, format!("{PREFIX}{{1"), true));
+        try_join_all(wide.chain(narrow).chain(scanning)).await.map(drop)
     }
 
     /// Reads every list strictly.

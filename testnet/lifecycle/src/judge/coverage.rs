@@ -7,7 +7,7 @@ use crate::protocol::{Defect, LOCK, PREFIX, Reply, Request, Status};
 use std::collections::BTreeMap;
 
 /// What each client must have been told, and how often.
-const REQUIRED: [(&str, usize); 23] = [
+const REQUIRED: [(&str, usize); 24] = [
     ("commits", 30),
     ("receipts after expiry", 3),
     ("unknown outcomes after pruning", 3),
@@ -23,6 +23,7 @@ const REQUIRED: [(&str, usize); 23] = [
     ("resumptions", 5),
     ("resumptions with quiet shards", 5),
     ("abandoned positions", 1),
+    ("scans for a mirror", 5),
     ("state proofs", 5),
     ("outcome proofs", 3),
     ("checkpoint proofs", 2),
@@ -92,6 +93,7 @@ fn classify(call: &Call) -> Option<&'static str> {
         (Request::QueryBalance { .. }, Reply::Balances { .. }) => "balance queries",
         (Request::ReadBalances { .. }, Reply::Balances { .. }) => "balance reads",
         (_, Reply::Books { .. }) => BALANCE_SCANS,
+        (_, Reply::Scanned { .. }) => "scans for a mirror",
         (_, Reply::Lease { .. }) => "leases",
         (_, reply) if reply.is_abandoned() => "abandoned positions",
         (

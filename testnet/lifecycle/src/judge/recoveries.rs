@@ -46,6 +46,11 @@ fn mirrors(events: &[Event]) -> Vec<String> {
             rollback_us = *at_us;
         }
         let Event::Call(call) = event else { continue };
+        if let (Request::Scan { prefix }, Reply::Scanned { .. }) = (&call.request, &call.reply) {
+            let name = (call.client.as_str(), prefix.as_str());
+            opened_us.insert(name, call.began_us);
+            unaware.remove(&name);
+        }
         let Request::Follow { prefix, positions, .. } = &call.request else { continue };
         let (line, name) = (Line { number, call }, (call.client.as_str(), prefix.as_str()));
         if positions.is_none() {

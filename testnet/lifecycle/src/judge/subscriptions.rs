@@ -4,17 +4,19 @@ use super::{Index, Line, overlaps};
 use crate::history::Event;
 use crate::operator::Action;
 use crate::protocol::{Change, Entry, LOCK, Reply, Request};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How far a mirror's position in a quiet shard may trail its latest change. It covers the longest fault.
 const MAX_SKEW_US: u64 = 15_000_000;
 
-/// What a subscriber has been told since it last started without positions.
+/// What a subscriber has been told since it last scanned, or started without positions.
 struct Mirror<'a> {
     opened_us: u64,
     /// It has received a change that was made after this time.
     current_us: u64,
     entries: BTreeMap<&'a str, &'a Entry>,
+    /// If it began with a scan: the keys whose entries are still the scan's.
+    scanned: Option<BTreeSet<&'a str>>,
 }
 
 /// By client and prefix.
@@ -47,6 +49,11 @@ fn replay<'a>(index: &Index<'a>) -> (Mirrors<'a>, Vec<String>) {
             violations.push(format!("line {number} ({client}): {prefix} had missed nothing, but: {message}"));
         }
         let Event::Call(call) = event else { continue };
+        if let (Request::Scan { prefix }, Reply::Scanned { entries, .. }) = (&call.request, &call.reply) {
+            let entries: BTreeMap<&str, &Entry> = entries.iter().map(|it| (it.key.as_str(), it)).collect();
+            let scanned = Some(entries.keys().copied().collect());
+            mirrors.insert((&call.client, prefix), Mirror { opened_us: 0, current_us: 0, entries, scanned });
+        }
         let (Request::Follow { prefix, positions, .. }, Reply::Changes { changes, .. }) =
             (&call.request, &call.reply)
         else {
@@ -56,7 +63,7 @@ fn replay<'a>(index: &Index<'a>) -> (Mirrors<'a>, Vec<String>) {
         if positions.is_none() {
             mirrors.remove(&name);
         }
-        let new = Mirror { opened_us: call.ended_us, current_us: 0, entries: BTreeMap::new() };
+        let new = Mirror { opened_us: call.ended_us, current_us: 0, entries: BTreeMap::new(), scanned: None };
         let mirror = mirrors.entry(name).or_insert(new);
         for change in changes {
             if let Some(problem) = mirror.apply(index, prefix, change) {
@@ -75,8 +82,12 @@ impl<'a> Mirror<'a> {
     fn apply(&mut self, index: &Index<'_>, prefix: &str, change: &'a Change) -> Option<&'static str> {
         let Change { entry, previous } = change;
         self.current_us = self.current_us.max(index.written_after_us(&entry.items));
+        let is_first = self.scanned.as_mut().is_some_and(|keys| keys.remove(entry.key.as_str()));
         let continues = match self.entries.insert(&entry.key, entry) {
+            // A scan includes a write that is committed but not applied, which then arrives as a change too.
+            Some(last) if is_first => last.items == previous.items || last.items == entry.items,
             Some(last) => last.version == previous.version,
+            None if self.scanned.is_some() => previous.items.is_empty(),
             None => index.written_after_us(&previous.items) <= self.opened_us,
         };
         if !entry.key.starts_with(prefix) {
@@ -95,7 +106,10 @@ fn missing(index: &Index<'_>, mirrors: &Mirrors<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for ((client, prefix), mirror) in mirrors {
         for (key, items) in index.lists.iter().filter(|(key, _)| key.starts_with(prefix)) {
-            let is_due = index.written_after_us(items) > mirror.opened_us;
+            let is_due = match mirror.scanned {
+                Some(_) => !items.is_empty(),
+                None => index.written_after_us(items) > mirror.opened_us,
+            };
             if mirror.entries.get(key).map_or(is_due, |last| last.items != *items) {
                 violations
                     .push(format!("the {client} mirror of {prefix} never got the last change of {key}"));

@@ -308,3 +308,23 @@ fn a_short_or_aborted_run_does_not_pass() {
     fails("completion", "n0 has exited", &[json!({"abort": "n0 has exited"})], &[]);
     assert_eq!(verdicts(&[])["completion"], ["the history has no final state"]);
 }
+
+#[test]
+fn a_subscription_continues_from_its_scan() {
+    let scan = |lists: &[&[u64]]| {
+        let entries: Vec<Value> = lists.iter().map(|items| entry(items)).collect();
+        call(
+            "rust",
+            json!({"op": "scan", "prefix": "a"}),
+            json!({"is": "scanned", "entries": entries, "positions": []}),
+        )
+    };
+    let after = |events: &[Value]| [&[commit(1), commit(2)], events].concat();
+    let (first, second) = (change(&[], &[1]), change(&[1], &[1, 2]));
+    passes(&after(&[scan(&[&[1]]), second.clone()]), &[1, 2]);
+    passes(&after(&[scan(&[&[1, 2]]), second.clone()]), &[1, 2]);
+    fails("subscriptions", "does not follow", &after(&[scan(&[&[1, 2]]), first, second.clone()]), &[1, 2]);
+    fails("subscriptions", "does not follow", &after(&[scan(&[]), second]), &[1, 2]);
+    fails("subscriptions", "never got", &after(&[scan(&[&[1]])]), &[1, 2]);
+    fails("subscriptions", "never got", &after(&[scan(&[])]), &[1, 2]);
+}

@@ -47,10 +47,29 @@ impl Operator<'_> {
         }
         cluster.witan(&format!("chain set-members --group {shard} {survivor},{validator} --force")).await?;
         self.destroy_disks(&cluster.settle().await?, &[validator]).await?;
+        let down = self.stop_bystander(layout, validator).await?;
         sleep(OUTAGE).await;
         cluster.witan(&format!("chain recover --group {shard}")).await?;
+        if let Some(name) = &down {
+            cluster.start(name).await?;
+        }
         self.set_members(&cluster.settle().await?, shard).await?;
-        Ok(format!("group {shard} with the disk of {validator}"))
+        Ok(format!(
+            "group {shard} with the disk of {validator}, while {} was down",
+            down.as_deref().unwrap_or("no other")
+        ))
+    }
+
+    /// Stops a validator with intact data, if the root group can do without it and the `lost` one. Shards that have both
+    /// may then lack a quorum.
+    async fn stop_bystander(&mut self, layout: &Layout, lost: &str) -> Fallible<Option<String>> {
+        if !layout.members.groups.first().is_some_and(|root| root.engine.faults().trusts_members()) {
+            return Ok(None);
+        }
+        let names = layout.members.validators.iter().map(|it| it.validator.name.as_str());
+        let name = pick(names.filter(|it| *it != lost && !FULL_NODES.contains(it)), &mut self.rng)?;
+        self.cluster.stop(name).await?;
+        Ok(Some(name.into()))
     }
 
     /// Destroys the disks of enough members of a shard to halt the root group.

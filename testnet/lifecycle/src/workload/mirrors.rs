@@ -1,5 +1,6 @@
 //! A subscription that resumes from its positions after every error, and now and then for no reason. If a
-//! recovery has abandoned them, it subscribes anew and reads the current lists again.
+//! recovery has abandoned them, it subscribes anew and reads the current lists again. Some mirrors also start over
+//! now and then, with a scan and a subscription from its positions.
 
 use super::{LANES, Worker, list};
 use crate::Fallible;
@@ -13,12 +14,18 @@ use std::collections::BTreeSet;
 /// The reasons with which a node asks to try again later.
 const TRANSIENT: [&str; 3] = ["FUTURE_HEIGHT", "SYNCING", "NO_QUORUM"];
 
-pub(super) async fn follow(mut worker: Worker<'_>, prefix: String) -> Fallible {
+pub(super) async fn follow(mut worker: Worker<'_>, prefix: String, scans: bool) -> Fallible {
     let mut hosts = worker.shared.run.cluster.nodes();
     hosts.retain(Node::is_full);
     let (mut nodes, mut refusers) = (Vec::new(), BTreeSet::new());
     let (mut positions, mut open, mut must_reread) = (None, true, false);
     loop {
+        if scans
+            && (positions.is_none() || worker.rng.random_ratio(1, 6))
+            && let Some(scanned) = scan(&mut worker, &prefix).await?
+        {
+            (positions, open) = (Some(scanned), true);
+        }
         if open {
             hosts.rotate_left(1);
             // With several nodes, a client that fails over by itself does so.
@@ -52,6 +59,15 @@ pub(super) async fn follow(mut worker: Worker<'_>, prefix: String) -> Fallible {
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Scans at any node, and returns the positions. It does not scan while requests pause, since a rollback may follow.
+async fn scan(worker: &mut Worker<'_>, prefix: &str) -> Fallible<Option<serde_json::Value>> {
+    let Ok(_step) = worker.gate.try_read() else { return Ok(None) };
+    Ok(match worker.call_one(Request::Scan { prefix: prefix.into() }).await? {
+        Reply::Scanned { positions, .. } => Some(positions),
+        _ => None,
+    })
 }
 
 /// Returns whether the read succeeded.
