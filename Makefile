@@ -101,7 +101,7 @@ test-rollout: ## Rolls out the Kubernetes manifest on a private control plane
 ##@ Search for faults (FOR=10m sets the duration)
 
 # Each sweep spreads its seeds over engines and other features: see docs/correctness.md.
-SWEEPS := epochs moves reads recovery contracts three-phase signers failover
+SWEEPS := epochs moves reads recovery contracts three-phase signers failover shapes
 sweep-epochs = WITAN_EPOCH_SEEDS=$(or $(SEEDS),$(EPOCH_SEEDS),1..2000)
 sweep-moves = WITAN_MOVE_SEEDS=$(or $(SEEDS),$(MOVE_SEEDS),1..2000)
 sweep-reads = WITAN_READ_SEEDS=$(or $(SEEDS),$(READ_SEEDS),1..1000)
@@ -110,6 +110,7 @@ sweep-contracts = WITAN_CONTRACT_SEEDS=$(or $(SEEDS),$(CONTRACT_SEEDS),1..500)
 sweep-three-phase = WITAN_THREE_PHASE_SEEDS=$(or $(SEEDS),$(THREE_PHASE_SEEDS),1..500)
 sweep-signers = WITAN_SIGNER_SEEDS=$(or $(SEEDS),$(SIGNER_SEEDS),1..500) \
 	WITAN_SIGNER_FEATURE_SEEDS=$(or $(SEEDS),$(SIGNER_FEATURE_SEEDS),1..140)
+sweep-shapes = WITAN_SHAPE_SEEDS=$(or $(SEEDS),1..1000)
 sweep-failover = WITAN_FAILOVER_SEEDS=$(or $(SEEDS),$(FAILOVER_SEEDS),1..3000)
 
 sim: ## Simulates one feature with many seeds, as in `make sim SWEEP=moves SEEDS=1..100`

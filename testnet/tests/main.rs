@@ -20,6 +20,7 @@ mod sim_prospect;
 mod sim_pruning;
 mod sim_reads;
 mod sim_recovery;
+mod sim_shapes;
 mod sim_signers;
 mod sim_slow_leader;
 mod sim_three_phase;

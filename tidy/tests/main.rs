@@ -37,7 +37,7 @@ const ARROWS: [(&str, &[&str]); 25] = [
     ),
     ("export", &["types", "ledger", "node"]),
     ("testnet/checks", &["types", "ledger", "replica", "light", "rpc"]),
-    ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "planner", "checks"]),
+    ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "planner", "rpc", "checks"]),
     ("testnet/loadgen", &["types", "ledger", "rpc", "checks"]),
     ("testnet/localnet", &["types", "ledger", "replica", "input", "rpc", "checks", "sim", "loadgen"]),
     ("testnet/lifecycle", &["types", "ledger", "light", "rpc", "proofs", "checks", "localnet"]),

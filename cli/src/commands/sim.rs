@@ -30,6 +30,7 @@ Example:
   witan sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft
   witan sim run -n 4 --shards 2 --root --prune
   witan sim run -n 4 --shards 2 --epochs
+  witan sim run --shapes --seeds 1..100
   witan sim run testnet/scenarios/twin-raft.toml
   witan sim run -n 4 --for 10m --signatures real
 
@@ -69,7 +70,7 @@ struct RunArgs {
         value_name = "FILE",
         conflicts_with_all = [
             "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
-            "recover", "reads", "contracts", "three_phase", "signers", "seeds", "time", "byzantine", "signatures"
+            "recover", "reads", "contracts", "three_phase", "signers", "shapes", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -115,6 +116,15 @@ struct RunArgs {
     /// Give every node a remote signer, which twins share, and also crash the signers
     #[arg(long)]
     signers: bool,
+    /// Draw the whole network from the seed: validators, hosts, engines, parameters and shard numbers; implies --recover
+    #[arg(
+        long,
+        conflicts_with_all = [
+            "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
+            "recover", "reads", "contracts", "three_phase", "signers", "byzantine"
+        ]
+    )]
+    shapes: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -190,6 +200,9 @@ fn parse_seeds(text: &str) -> Result<Seeds, String> {
 
 impl RunArgs {
     fn scenario(&self, seed: u64) -> Scenario {
+        if self.shapes {
+            return Scenario::of_any_shape(seed).signed(self.signatures);
+        }
         let attacks = self.byzantine.unwrap_or_default();
         let engines = self.group_engines.iter().copied().collect();
         let scenario = Scenario::of(seed, self.nodes).with(self.engine).sharded(self.shards);
@@ -309,7 +322,8 @@ mod tests {
         use clap::{Args as _, FromArgMatches as _};
         let command = "witan sim run -n 7 --engine pbft --shards 3 --group-engines 2=hotstuff,3=raft --root \
              --group-nodes 1=n0+n1,3=n2+n6 --seed 9";
-        for command in [command, "witan sim run -n 4 --engine raft --shards 2 --recover --prune --seed 13"] {
+        let recovering = "witan sim run -n 4 --engine raft --shards 2 --recover --prune --seed 13";
+        for command in [command, recovering, "witan sim run --shapes --seed 5 --signatures real"] {
             let words = command.split(' ').skip(2);
             let matches = RunArgs::augment_args(clap::Command::new("run")).get_matches_from(words);
             let args = RunArgs::from_arg_matches(&matches).unwrap();

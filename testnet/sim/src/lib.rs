@@ -26,6 +26,7 @@
 //! With [`Plan::Contracts`], they also deploy, call and upgrade contracts.
 //! With [`Plan::ThreePhase`], half of their transactions use three-phase commit.
 //! With [`Epochs::Recovering`], groups lose their quorum for good, and operators restore backups and recover them.
+//! With [`Scenario::of_any_shape`], the seed also selects the network and its parameters.
 //!
 //! # Invariants
 //!
@@ -73,6 +74,7 @@ pub use report::{
 };
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;
+pub use scenario::shape::Shape;
 pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatures};
 pub use witan_checks::Promise;
 pub use witan_replica::attack::Attack;

@@ -48,6 +48,22 @@ impl Liveness {
         Liveness { target, deadline_us, fresh: BTreeSet::new(), committed }
     }
 
+    /// Requires no blocks beyond those of the new transactions, because the idle interval may be long.
+    pub(crate) fn without_idle_blocks(self) -> Liveness {
+        Liveness { target: self.target - BLOCKS, ..self }
+    }
+
+    /// Forgets the transactions that were submitted so far.
+    pub(crate) fn without_transactions(mut self) -> Liveness {
+        self.committed.values_mut().chain([&mut self.fresh]).for_each(BTreeSet::clear);
+        self
+    }
+
+    /// Whether some node has yet to commit a new transaction.
+    pub(crate) fn awaits_transactions(&self) -> bool {
+        self.committed.values().any(|committed| committed.len() < self.fresh.len())
+    }
+
     /// Records a transaction submitted after the heal.
     pub(crate) fn submitted(&mut self, id: TxId) {
         self.fresh.insert(id);
@@ -73,8 +89,7 @@ impl Liveness {
             let NodeProgress { executed, flushed, sealed } = *stands;
             executed >= self.target && flushed == executed && sealed == executed
         };
-        let fresh = self.committed.values().all(|committed| committed.len() == self.fresh.len());
-        together && standings.iter().all(far) && fresh
+        together && standings.iter().all(far) && !self.awaits_transactions()
     }
 
     /// Checks that the deadline has not passed.

@@ -44,6 +44,10 @@ impl Timeline {
         self.acknowledged_us.entry((outcome.group, outcome.height)).or_insert(now_us);
     }
 
+    pub(crate) fn blocks(&self) -> &[Arc<BlockCommit>] {
+        &self.blocks
+    }
+
     pub(crate) fn blocks_of(&self, group: GroupId) -> impl Iterator<Item = &Arc<BlockCommit>> {
         self.blocks.iter().filter(move |commit| commit.outcome.group == group)
     }

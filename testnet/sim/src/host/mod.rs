@@ -1,6 +1,7 @@
 //! The simulated host: it starts a node's process, opens its replicas and performs their actions.
 
 pub(crate) mod disk;
+pub(crate) mod following;
 pub(crate) mod hardware;
 mod hosting;
 pub(crate) mod ingress;

@@ -53,6 +53,11 @@ impl World {
         None
     }
 
+    /// The latest backup of the surviving chains from which the network can be recovered.
+    pub(super) fn newest_backup(&mut self) -> Option<Backup> {
+        self.recoveries.backups.clone().into_iter().rev().find_map(|backup| self.usable(backup))
+    }
+
     fn usable(&mut self, backup: Backup) -> Option<Backup> {
         let has_survived = backup.ledgers.iter().all(|(group, store)| {
             let height = store.sealed_tip();

@@ -19,6 +19,18 @@ impl World {
         }
     }
 
+    /// Starts the story of a network whose shape is drawn.
+    pub(crate) fn note_shape(&mut self) {
+        if let Some(shape) = self.scenario.shape() {
+            let (members, engines) = (&self.scenario.members, &self.scenario.engines);
+            let features =
+                (self.scenario.has_signers(), self.scenario.has_three_phase(), self.scenario.prunes());
+            self.note(format!(
+                "{shape:?}, {members:?}, {engines:?}, signers, three-phase and pruning: {features:?}"
+            ));
+        }
+    }
+
     pub(crate) fn describe_recoveries(&self) -> String {
         let mut lines = vec!["\n\nstory:".to_owned()];
         lines.extend(self.recoveries.story.iter().map(|(us, text)| format!("{:>9} ms  {text}", us / 1_000)));

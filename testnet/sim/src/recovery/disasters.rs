@@ -2,7 +2,7 @@
 
 use super::Phase;
 use super::backups::{Backup, Ledgers};
-use super::operator::Outage;
+use super::operator::{Outage, PowerCut};
 use crate::checkers::WriteAhead;
 use crate::world::World;
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use witan_types::{Epoch, GroupId};
 pub(super) enum Keeps {
     /// Its consensus logs and signing markers.
     Logs,
+    /// The same, except the log of one group.
+    LogsBut(GroupId),
     Markers,
     Nothing,
 }
@@ -23,7 +25,7 @@ impl World {
     /// Starts a disaster, unless there is no backup yet to fall back on.
     pub(crate) fn strike(&mut self, group: GroupId) {
         let Some(mut backup) = self.draw_backup() else {
-            self.recoveries.phase = Phase::Running { until_us: self.now_us + 1_000_000 };
+            self.recoveries.phase = Phase::Running { until_us: self.paced_us() + 1_000_000 };
             return;
         };
         self.audit_timeline();
@@ -32,7 +34,10 @@ impl World {
         let spares_a_validator = self.directory.nodes(GroupId::ROOT).iter().any(|node| {
             self.index_of(node).is_some_and(|at| !victims.contains(&at) && self.present().contains(&at))
         });
-        let outage = if spares_a_validator && self.random.chance(60) {
+        let outage = if self.scenario.shape().is_some() && group != GroupId::ROOT && self.random.chance(60) {
+            let backup = self.newest_backup().unwrap_or(backup);
+            self.cut_power(group, &victims, &backup)
+        } else if spares_a_validator && self.random.chance(60) {
             self.note(format!("group {group} loses nodes {victims:?}"));
             self.lose_machines(&victims, &backup);
             self.new_outage()
@@ -85,6 +90,31 @@ impl World {
             self.restore_node(at, ledgers, if loses_markers { Keeps::Nothing } else { Keeps::Markers });
         }
         self.restart_stopped();
+    }
+
+    /// A power cut damages the ledgers of a shard's hosts, which return with a backup. Members of another shard stay down
+    /// with their data intact, while the operators try to recover the first one alone.
+    fn cut_power(&mut self, group: GroupId, members: &[usize], backup: &Backup) -> Outage {
+        let (mut victims, is_total) = (self.hosts_of(group), self.random.chance(70));
+        let outsiders = |shard: GroupId| {
+            let members = self.directory.serving_nodes(shard).into_iter().filter_map(|it| self.index_of(&it));
+            Some(members.filter(|at| !victims.contains(at)).collect::<Vec<_>>()).filter(|it| !it.is_empty())
+        };
+        let choices: Vec<Vec<usize>> = self.directory.shards().filter_map(outsiders).collect();
+        let mut down = self.random.pick(&choices).unwrap_or_default();
+        // A shard's recovery needs a quorum of the root group.
+        down.truncate(self.directory.nodes(GroupId::ROOT).len() - self.survivors_needed(GroupId::ROOT));
+        victims.retain(|at| is_total || members.contains(at) || self.random.chance(50));
+        self.note(format!(
+            "a power cut damages nodes {victims:?} of group {group}, and nodes {down:?} stay down"
+        ));
+        self.recoveries.absent.extend(&down);
+        for at in victims {
+            let keeps = if self.random.chance(80) { Keeps::LogsBut(group) } else { Keeps::Logs };
+            self.restore_node(at, Some(&backup.ledgers), keeps);
+        }
+        self.restart_stopped();
+        Outage { power_cut: Some(PowerCut { group, down }), ..self.new_outage() }
     }
 
     /// Whether one more node with old data cannot continue a dropped chain, which operators must rule out.
@@ -160,6 +190,11 @@ impl World {
         node.staged.clear();
         for (group, hosted) in node.groups.iter_mut().chain(&mut node.dormant) {
             let ledger = ledgers.and_then(|it| it.get(group));
+            let keeps = match keeps {
+                Keeps::LogsBut(damaged) if damaged == *group => Keeps::Markers,
+                Keeps::LogsBut(_) => Keeps::Logs,
+                keeps => keeps,
+            };
             if let Some(chain) = self.checkers.get_mut(group).filter(|_| keeps != Keeps::Logs) {
                 // A founder without a ledger looks new, so its owner must restore at least an old marker.
                 let needs_marker = ledger.is_none() && chain.epochs.signers_since(Epoch(1)).contains(&at);

@@ -136,7 +136,7 @@ impl World {
         if self.healed_us.is_some() {
             return;
         }
-        if self.now_us > self.recoveries.deadline_us {
+        if self.paced_us() > self.recoveries.deadline_us {
             let verdict =
                 ensure(Promise::Liveness, !self.is_recovering(), || "the recovery has stalled".into())
                     .and(self.check_at_rest())
@@ -171,7 +171,8 @@ impl World {
         if !is_last && self.random.chance(50) {
             self.take_backup();
         }
-        if self.now_us < until_us || !self.recoveries.stale.is_empty() || self.lacks_calls() {
+        let is_early = self.paced_us() < until_us || self.lacks_calls() || self.lacks_drains();
+        if is_early || !self.recoveries.stale.is_empty() {
             Phase::Running { until_us }
         } else if is_last {
             self.note("the faults end".into());
@@ -194,12 +195,12 @@ impl World {
                     self.recoveries.outages += 1;
                     // Later outages get no more time, so that a run ends even if they never stop.
                     if self.recoveries.outages <= DISASTERS {
-                        self.recoveries.deadline_us = self.now_us + PATIENCE_US;
+                        self.recoveries.deadline_us = self.paced_us() + PATIENCE_US;
                     }
                 }
                 self.drop_plan();
                 let divisor = if self.recoveries.outages < DISASTERS { 1 } else { 3 };
-                Phase::Running { until_us: self.now_us + self.random.within(SPELL_US) / divisor }
+                Phase::Running { until_us: self.paced_us() + self.random.within(SPELL_US) / divisor }
             }
             verdict => {
                 self.record_result(verdict.map(drop));

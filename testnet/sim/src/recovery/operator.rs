@@ -3,6 +3,7 @@
 use super::disasters::Keeps;
 use crate::checkers::{CheckResult, Failure, Promise, ensure};
 use crate::faults::SimFault;
+use crate::scenario::Epochs;
 use crate::world::World;
 use witan_ledger::Store as _;
 use witan_ledger::configuration::{Certificate, SignedRecovery, Terms};
@@ -37,6 +38,15 @@ pub(super) struct Outage {
     pub(super) sealed_us: u64,
     /// The approved recovery, until it has a sealed block.
     pub(super) approved: Option<Box<RecoveryPlan>>,
+    pub(super) power_cut: Option<PowerCut>,
+}
+
+/// A shard that operators recover alone, because they expect other nodes back.
+#[derive(Debug)]
+pub(super) struct PowerCut {
+    pub(super) group: GroupId,
+    /// The nodes that are down with their data intact.
+    pub(super) down: Vec<usize>,
 }
 
 fn stalled(what: String) -> Failure {
@@ -55,9 +65,10 @@ impl World {
             request: Request { upgrade: self.uses_generations(), ..Request::default() },
             is_consistent: false,
             has_recovered: false,
-            survey_us: self.now_us + REACTION_US,
-            sealed_us: self.now_us + REACTION_US + SEALING_US,
+            survey_us: self.paced_us() + REACTION_US,
+            sealed_us: self.paced_us() + REACTION_US + SEALING_US,
             approved: None,
+            power_cut: None,
         }
     }
 
@@ -72,17 +83,26 @@ impl World {
             self.await_approval(outage);
             return Ok(false);
         }
-        if self.await_recovery(outage) || self.now_us < outage.survey_us {
+        if self.await_recovery(outage) || self.paced_us() < outage.survey_us {
             return Ok(false);
         }
         let reports = self.survey();
-        let awaits_seals = self.now_us < outage.sealed_us && is_sealing(&reports);
+        let awaits_seals = self.paced_us() < outage.sealed_us && is_sealing(&reports);
         let is_steady = reports.len() == self.present().len() && is_settled(&reports) && !awaits_seals;
-        if !is_steady && self.now_us < outage.survey_us + SETTLING_US {
+        if !is_steady && self.paced_us() < outage.survey_us + SETTLING_US {
             return Ok(false);
         }
         outage.request.now_ms = self.wall_ms();
-        match self.next_step(&reports, &outage.request) {
+        let step =
+            match outage.power_cut.as_ref().map(|it| self.step_alone(&reports, it.group, &outage.request)) {
+                None => self.next_step(&reports, &outage.request),
+                Some(step @ Ok(Step::Recover(_) | Step::Upgrade)) if !outage.has_recovered => step,
+                Some(step) => {
+                    self.end_power_cut(outage, step.err().as_ref());
+                    return Ok(false);
+                }
+            };
+        match step {
             Ok(Step::Done) => return Ok(true),
             Ok(Step::Wait(reason)) => self.note(format!("the planner waits: {reason}")),
             Ok(Step::Upgrade) => self.approve(Action::Upgrade { protocol: NEWEST_PROTOCOL }),
@@ -92,10 +112,34 @@ impl World {
         Ok(false)
     }
 
+    fn step_alone(&self, reports: &[Report], group: GroupId, request: &Request) -> Result<Step, Refusal> {
+        match recover_group(reports, group, request) {
+            Err(Refusal::Unwitnessed { .. })
+                if self.scenario.epochs() == Some(Epochs::RecoveringUnwitnessed) =>
+            {
+                recover_group(reports, group, &Request { force: true, ..request.clone() })
+            }
+            step => step,
+        }
+    }
+
+    /// Brings the nodes back that were only down, once the damaged shard is recovered or cannot be without them.
+    fn end_power_cut(&mut self, outage: &mut Outage, refusal: Option<&Refusal>) {
+        let down = outage.power_cut.take().map(|it| it.down).unwrap_or_default();
+        self.note(format!("nodes {down:?} return; the planner has refused: {refusal:?}"));
+        let counts = &mut self.recoveries.counts;
+        counts.beside_down_nodes += u64::from(outage.has_recovered && !down.is_empty());
+        counts.unwitnessed += u64::from(matches!(refusal, Some(Refusal::Unwitnessed { .. })));
+        self.recoveries.absent.retain(|at| !down.contains(at));
+        self.apply_faults();
+        outage.survey_us = self.paced_us() + REACTION_US;
+        outage.sealed_us = outage.survey_us + SEALING_US;
+    }
+
     /// Repeats the approvals. Nodes notice a silent loss only after a while, so the root group may turn out to have no
     /// quorum. The command then times out, and the operators run it again.
     fn await_approval(&mut self, outage: &mut Outage) {
-        let is_overdue = self.now_us > outage.survey_us + APPROVAL_US;
+        let is_overdue = self.paced_us() > outage.survey_us + APPROVAL_US;
         if is_overdue && stalled_groups(&self.survey()).contains(&GroupId::ROOT) {
             self.note("the root group does not commit the approvals".into());
             (self.operators.planned, outage.approved) = (None, None);
@@ -111,7 +155,10 @@ impl World {
                 let group = plan.recovery.group;
                 let engine = self.random.pick(&EngineKind::ALL).filter(|_| self.random.chance(30));
                 let engine = engine.map(|it| if group == GroupId::ROOT { it.for_root() } else { it });
-                recover_group(reports, group, &Request { engine, ..request.clone() })
+                match recover_group(reports, group, &Request { engine, ..request.clone() }) {
+                    Err(Refusal::Unwitnessed { .. }) => Ok(Step::Recover(plan)),
+                    step => step,
+                }
             }
             Step::Recover(plan) => {
                 let later = Request {
@@ -151,12 +198,12 @@ impl World {
             self.approve(plan.action.clone());
         }
         self.recoveries.counts.during_moves += u64::from(self.directory.active_moves().next().is_some());
-        (outage.approved, outage.survey_us) = (Some(plan), self.now_us);
+        (outage.approved, outage.survey_us) = (Some(plan), self.paced_us());
         if self.random.chance(DISTURBED_PERCENT) {
             for (fault, duration_us) in SimFault::draw(&mut self.random, self.nodes.len()).1 {
                 self.note(format!("{fault:?} for {} ms", duration_us / 1_000));
                 self.inject(fault, duration_us);
-                outage.survey_us = outage.survey_us.max(self.now_us + duration_us + REACTION_US);
+                outage.survey_us = outage.survey_us.max(self.paced_us() + duration_us + REACTION_US);
             }
             self.apply_faults();
         }
@@ -194,7 +241,7 @@ impl World {
         if self.present().into_iter().filter_map(first).any(|seal| seal.outcome.epoch == epoch) {
             let counts = &mut self.recoveries.counts;
             *(if group == GroupId::ROOT { &mut counts.of_root } else { &mut counts.of_shards }) += 1;
-            (outage.has_recovered, outage.survey_us) = (true, outage.survey_us.max(self.now_us));
+            (outage.has_recovered, outage.survey_us) = (true, outage.survey_us.max(self.paced_us()));
         } else if group == GroupId::ROOT {
             // A crash may have lost the certificate.
             if let Err(why) = self.submit_certificate(&plan) {
@@ -202,7 +249,7 @@ impl World {
             }
             outage.approved = Some(plan);
         } else if self.directory.imposed(group, epoch).is_some() {
-            if self.now_us > outage.survey_us {
+            if self.paced_us() > outage.survey_us {
                 self.record_result(self.check_resumption(&plan.recovery, &outage.request));
             }
             outage.approved = Some(plan);
@@ -247,7 +294,7 @@ impl World {
                     validators.filter(|it| is_present(&it.validator.node)).map(|it| it.place).collect();
                 if self.directory.roster().members(group).map(|it| it.place).eq(places.iter().copied()) {
                     self.install_keys();
-                    outage.survey_us = self.now_us + REACTION_US;
+                    outage.survey_us = self.paced_us() + REACTION_US;
                 } else {
                     self.approve(Action::SetMembers { group, places });
                 }

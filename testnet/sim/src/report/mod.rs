@@ -194,6 +194,10 @@ pub struct ReadCounts {
     pub calm_polled: u64,
     /// Consistent scans that got a view.
     pub scans: u64,
+    /// Changes that subscriptions delivered after a scan.
+    pub mirrored_changes: u64,
+    /// Mirrors that were compared with the final state.
+    pub compared_mirrors: u64,
 }
 
 /// Counts of the contract ops and their transactions.
@@ -242,6 +246,10 @@ pub struct RecoveryCounts {
     pub refused_cuts: u64,
     /// Changes that the planner's quorum guard refused.
     pub refused_changes: u64,
+    /// Recoveries of a shard while intact members of another were down.
+    pub beside_down_nodes: u64,
+    /// Recoveries that the planner refused because such members might know more.
+    pub unwitnessed: u64,
 }
 
 /// Counts of what the remote signers did.
@@ -333,25 +341,15 @@ pub struct Beside {
     pub across: usize,
 }
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Report { seed, nodes, blocks, views, transactions, crashes, trace, .. } = self;
-        let (kinds, seconds) = (self.faults.len(), self.virtual_ms / 1_000);
-        write!(f, "seed {seed}: {nodes} nodes, ")?;
-        if self.shards > 1 {
-            write!(f, "{} shards, ", self.shards)?;
-        }
-        write!(f, "{blocks} blocks in {views} views, {transactions} transactions, ")?;
-        if self.shards > 1 {
-            let Across { applied, conflicts, late, failed } = self.across;
-            write!(
-                f,
-                "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
-            )?;
-        }
+impl Report {
+    /// Writes the counts of the features that the run has.
+    fn write_features(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ReadCounts { polled, fallbacks, scans, .. } = self.reads;
         if polled + fallbacks > 0 {
             write!(f, "{polled} reads by a poll, {fallbacks} fallbacks, {scans} scans, ")?;
+        }
+        if self.reads.mirrored_changes > 0 {
+            write!(f, "{scans} scans, {} mirrored changes, ", self.reads.mirrored_changes)?;
         }
         let ContractCounts { deploys, calls, across, .. } = self.contracts;
         if deploys > 0 {
@@ -382,6 +380,27 @@ impl fmt::Display for Report {
         } else if self.changes > 0 {
             write!(f, "{} parameter changes, ", self.changes)?;
         }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Report { seed, nodes, blocks, views, transactions, crashes, trace, .. } = self;
+        let (kinds, seconds) = (self.faults.len(), self.virtual_ms / 1_000);
+        write!(f, "seed {seed}: {nodes} nodes, ")?;
+        if self.shards > 1 {
+            write!(f, "{} shards, ", self.shards)?;
+        }
+        write!(f, "{blocks} blocks in {views} views, {transactions} transactions, ")?;
+        if self.shards > 1 {
+            let Across { applied, conflicts, late, failed } = self.across;
+            write!(
+                f,
+                "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
+            )?;
+        }
+        self.write_features(f)?;
         if self.pruned_blocks > 0 {
             write!(f, "{} blocks pruned, {} state syncs, ", self.pruned_blocks, self.state_syncs)?;
         }

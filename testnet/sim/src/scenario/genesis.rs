@@ -2,6 +2,7 @@
 
 use super::delays::Delays;
 use super::plan::Plan;
+use super::shape::Shape;
 use super::{GENESIS_MS, Scenario};
 use crate::checkers::MEMPOOL;
 use crate::host::hardware::Machines;
@@ -78,6 +79,9 @@ impl Scenario {
     /// Returns the chain parameters. Except on modelled hardware, timeouts are short, so that much happens in little
     /// virtual time.
     pub(crate) fn parameters(&self) -> Parameters {
+        if let Some(shape) = self.shape() {
+            return shape.parameters.clone();
+        }
         if let Plan::Prospect(_) = *self.inner_plan() {
             return Parameters::default();
         }
@@ -126,7 +130,7 @@ impl Scenario {
         if let Plan::Prospect(_) | Plan::Overload(_) = *self.inner_plan() {
             Delays::REALISTIC
         } else {
-            Delays::WIDE
+            self.shape().map_or(Delays::WIDE, Shape::delays)
         }
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod delays;
 pub(crate) mod genesis;
 pub(crate) mod plan;
+pub(crate) mod shape;
 
 use crate::checkers::Promise;
 #[cfg(feature = "planted-faults")]
@@ -96,6 +97,8 @@ pub enum Epochs {
     Recovering,
     /// A mutant of [`Epochs::Recovering`]: the planner accepts groups whose states are not a consistent cut.
     RecoveringAnyCut,
+    /// A mutant of [`Epochs::Recovering`]: the planner trusts any copy of a shard whose members are down.
+    RecoveringUnwitnessed,
 }
 
 /// The choice of signature scheme for a run.
@@ -236,9 +239,12 @@ pub enum CannotRun {
 
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Scenario { seed, nodes, engine, scheme, attacks, .. } = self;
+        let Scenario { seed, nodes, engine, attacks, .. } = self;
         if let Some(file) = self.file() {
             return write!(f, "witan sim run {file} --seed {seed}");
+        } else if self.shape().is_some() {
+            write!(f, "witan sim run --shapes --seed {seed}")?;
+            return self.write_signatures(f);
         }
         let prospect = if let Plan::Prospect(prospect) = self.inner_plan() { Some(prospect) } else { None };
         let verb = if prospect.is_some() { "predict" } else { "run" };
@@ -293,15 +299,19 @@ impl fmt::Display for Scenario {
             Attacks::Drawn => f.write_str(" --byzantine")?,
             Attacks::All(attack) => write!(f, " --byzantine={attack}")?,
         }
-        match scheme {
-            scheme if *scheme == Signatures::Mixed.of(*seed) => Ok(()),
-            Scheme::Ed25519 => f.write_str(" --signatures real"),
-            Scheme::StandIn => f.write_str(" --signatures stand-in"),
-        }
+        self.write_signatures(f)
     }
 }
 
 impl Scenario {
+    fn write_signatures(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.scheme {
+            scheme if scheme == Signatures::Mixed.of(self.seed) => Ok(()),
+            Scheme::Ed25519 => f.write_str(" --signatures real"),
+            Scheme::StandIn => f.write_str(" --signatures stand-in"),
+        }
+    }
+
     /// Creates the default scenario for a seed, with `nodes` validators and one follower. Most seeds use stand-in
     /// signatures; a fixed fraction uses real ones.
     pub fn of(seed: u64, nodes: usize) -> Scenario {
@@ -503,7 +513,8 @@ impl Scenario {
     /// Returns the running groups, followed by the shards that operators may add.
     pub(crate) fn possible(&self) -> impl Iterator<Item = GroupId> + use<> {
         let added = if self.reshards() { crate::workload::shards::MAX_ADDED } else { 0 };
-        self.running().chain((self.shards + 1..=self.shards + added).map(GroupId))
+        let last = self.shape().map_or(self.shards + added, |shape| shape.last_group().0);
+        self.running().chain((self.shards + 1..=last).map(GroupId))
     }
 
     /// Whether nodes prune and run state sync.
@@ -522,16 +533,21 @@ impl Scenario {
 
     pub(crate) fn reshards(&self) -> bool {
         self.epochs() == Some(Epochs::Resharding)
+            || self.shape().is_some()
             || (self.recovers() && self.shards > 1 && self.seed.is_multiple_of(RESHARDS_IN_RECOVERY))
     }
 
     pub(crate) fn recovers(&self) -> bool {
-        matches!(self.epochs(), Some(Epochs::Recovering | Epochs::RecoveringAnyCut))
+        matches!(
+            self.epochs(),
+            Some(Epochs::Recovering | Epochs::RecoveringAnyCut | Epochs::RecoveringUnwitnessed)
+        )
     }
 
     /// Shortens a transaction lifetime in runs with recoveries, so that moves and pruning fit between two disasters.
     pub(crate) fn lifetime_ms(&self, usual_ms: u64) -> u64 {
-        if self.recovers() { usual_ms / 3 } else { usual_ms }
+        let lifetime_ms = if self.recovers() { usual_ms / 3 } else { usual_ms };
+        self.shape().map_or(lifetime_ms, |shape| shape.lifetime_ms(lifetime_ms))
     }
 
     pub(crate) fn epochs(&self) -> Option<Epochs> {

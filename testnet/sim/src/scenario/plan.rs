@@ -6,6 +6,7 @@ use crate::faults::pruning::RetentionFault;
 use crate::faults::timetable::Timetable;
 use crate::report::Beside;
 use crate::report::trace::TraceEvent;
+use crate::scenario::shape::Shape;
 use crate::scenario::{Epochs, GROUP};
 use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
@@ -92,6 +93,8 @@ pub enum Plan {
     /// A plan in which every validator's keys are at a remote signer, which twins share. Random faults also crash the
     /// signers. It goes inside all other plans that wrap one.
     Signers(Box<Plan>),
+    /// A plan on a network of a drawn shape. See [`Scenario::of_any_shape`](crate::Scenario::of_any_shape).
+    Shaped(Box<Shape>, Box<Plan>),
 }
 
 impl Plan {
@@ -102,19 +105,19 @@ impl Plan {
             | Plan::Reads(inner)
             | Plan::Contracts(inner)
             | Plan::ThreePhase(inner)
-            | Plan::Signers(inner) => Some(inner),
+            | Plan::Signers(inner)
+            | Plan::Shaped(_, inner) => Some(inner),
             _ => None,
         })
     }
 
     /// Wraps the innermost plan.
-    pub(crate) fn wrap_innermost(self, wrap: fn(Box<Plan>) -> Plan) -> Plan {
-        let within = |inner: Box<Plan>| Box::new(inner.wrap_innermost(wrap));
+    pub(crate) fn wrap_innermost(self, wrap: impl FnOnce(Box<Plan>) -> Plan) -> Plan {
         match self {
-            Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, within(inner)),
-            Plan::Reads(inner) => Plan::Reads(within(inner)),
-            Plan::Contracts(inner) => Plan::Contracts(within(inner)),
-            Plan::ThreePhase(inner) => Plan::ThreePhase(within(inner)),
+            Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, Box::new(inner.wrap_innermost(wrap))),
+            Plan::Reads(inner) => Plan::Reads(Box::new(inner.wrap_innermost(wrap))),
+            Plan::Contracts(inner) => Plan::Contracts(Box::new(inner.wrap_innermost(wrap))),
+            Plan::ThreePhase(inner) => Plan::ThreePhase(Box::new(inner.wrap_innermost(wrap))),
             plan => wrap(Box::new(plan)),
         }
     }
@@ -167,6 +170,14 @@ impl World {
         } else if self.scenario.root {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
+        if !self.is_ageing() {
+            self.begin_workload();
+        }
+    }
+
+    /// Schedules the first events of clients and faults.
+    pub(crate) fn begin_workload(&mut self) {
+        self.began_us = Some(self.now_us);
         match self.scenario.inner_plan() {
             Plan::Drawn
             | Plan::Pruning(_)
@@ -174,7 +185,8 @@ impl World {
             | Plan::Reads(_)
             | Plan::Contracts(_)
             | Plan::ThreePhase(_)
-            | Plan::Signers(_) => {
+            | Plan::Signers(_)
+            | Plan::Shaped(..) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
                 if self.scenario.reads() {
@@ -185,6 +197,9 @@ impl World {
                 }
                 if self.scenario.prunes() {
                     self.begin_pruning();
+                }
+                if self.scenario.shape().is_some() {
+                    self.schedule(1_000_000, SimEvent::MirrorTick);
                 }
             }
             Plan::CrashAt { .. } => {
@@ -229,7 +244,8 @@ impl World {
             | Plan::Reads(_)
             | Plan::Contracts(_)
             | Plan::ThreePhase(_)
-            | Plan::Signers(_) => {}
+            | Plan::Signers(_)
+            | Plan::Shaped(..) => {}
             Plan::CrashInMove { .. } => {
                 (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
                 self.apply_faults();

@@ -27,8 +27,13 @@ impl World {
         if self.directory.roster().protocol < self.upgradable() {
             return Some(Action::Upgrade { protocol: self.upgradable() });
         }
-        if let Some(action) = self.scenario.reshards().then(|| self.draw_resharding()).flatten() {
-            return Some(action);
+        let resharding = match self.scenario.shape() {
+            Some(_) if self.began_us.is_none() => return self.draw_ageing(),
+            Some(_) => (0..ATTEMPTS).find_map(|_| self.draw_reshaping()),
+            None => self.scenario.reshards().then(|| self.draw_resharding()).flatten(),
+        };
+        if resharding.is_some() {
+            return resharding;
         }
         if self.scenario.recovers() {
             return (0..ATTEMPTS).find_map(|_| self.draw_guarded_action());
@@ -47,6 +52,7 @@ impl World {
     /// Draws an action that passes the planner's quorum guard. Operators tend to refill a network that has shrunk.
     fn draw_guarded_action(&mut self) -> Option<Action> {
         if self.scenario.shards > 1
+            && self.scenario.shape().is_none()
             && self.directory.active_moves().next().is_none()
             && self.random.chance(30)
         {

@@ -4,6 +4,7 @@
 
 use crate::checkers::{Failure, Promise};
 use crate::scenario::plan::Plan;
+use crate::scenario::shape::Shape;
 use crate::scenario::{Epochs, LIFETIME_MS, Scenario};
 use crate::world::{ReplicaEvent, SimEvent, World};
 use witan_checks::sign;
@@ -24,6 +25,9 @@ pub(crate) const UPGRADE: u64 = 500_000;
 pub(crate) struct SimOperators {
     keys: Vec<SecretKey>,
     genesis: Genesis,
+    shape: Option<Shape>,
+    /// While the network ages: the number of retired shards, and the time at which it last rose.
+    pub(super) aged: (usize, u64),
     salt: u64,
     lifetime_ms: u64,
     /// The version that the run must reach: one above the version at the heal.
@@ -37,6 +41,8 @@ impl SimOperators {
         SimOperators {
             keys: scenario.operator_keys(),
             genesis: genesis.clone(),
+            shape: scenario.shape().cloned(),
+            aged: (0, 0),
             salt: 0,
             lifetime_ms: scenario.lifetime_ms(LIFETIME_MS),
             target: None,
@@ -46,6 +52,10 @@ impl SimOperators {
 
     /// Returns one of two competing changes for a version.
     fn change(&self, version: u64, choice: u64) -> Change {
+        if let Some(shape) = &self.shape {
+            let parameters = shape.parameters_of(version, self.target.is_some());
+            return Change { version, kind: ChangeKind::Parameters(parameters) };
+        }
         let parameters = Parameters {
             idle_interval_ms: 400 + 50 * (version % 3) + 25 * choice,
             prepare_timeout_ms: 1_100 + 100 * ((version + choice) % 4),
@@ -147,7 +157,8 @@ impl World {
         if newest.is_some() && self.operators.target.is_some_and(|target| newest >= Some(target)) {
             return;
         }
-        let pause = self.random.within(PAUSE);
+        self.follow_ageing();
+        let pause = if self.began_us.is_none() { *PAUSE.start() } else { self.random.within(PAUSE) };
         self.schedule(pause, SimEvent::OperatorTick);
         let Some(version) = newest.filter(|_| !self.is_recovering()) else { return };
         if self.scenario.has_epochs() && self.operators.target.is_none() {

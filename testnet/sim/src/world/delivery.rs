@@ -78,6 +78,9 @@ impl World {
                 self.trace.event_in(self.now_us, at, group, TraceEvent::Fault("asks to rejoin".into()));
                 self.step(at, group, Event::Rejoin);
             }
+            ReplicaEvent::Answer { id, cut, .. } if self.scenario.shape().is_some() => {
+                self.on_scan(at, id, *cut)
+            }
             ReplicaEvent::Answer { id, cut, clock_ms } => self.on_answer(at, id, *cut, clock_ms),
             ReplicaEvent::Reshard => self.reshard(at),
             ReplicaEvent::Rewinding { was_idle } => self.continue_rewind(at, group, was_idle),

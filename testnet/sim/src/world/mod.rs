@@ -33,6 +33,7 @@ use crate::scenario::delays::Delays;
 use crate::scenario::plan::{Plan, StallWatch};
 use crate::scenario::{GENESIS_MS, Scenario};
 use crate::workload::clients::Clients;
+use crate::workload::mirrors::Mirrors;
 use crate::workload::moves::MoveWorkload;
 use crate::workload::operators::SimOperators;
 use crate::workload::overload::OverloadWatch;
@@ -139,6 +140,9 @@ pub(crate) enum SimEvent {
     CpuDone(usize, u64, NodeEvent),
     ClientTick,
     ReadTick,
+    MirrorTick,
+    /// The transactions that followed the heal may have expired.
+    Probe,
     /// A client reads these keys.
     Read(Vec<Key>),
     OperatorTick,
@@ -162,6 +166,24 @@ pub(crate) enum SimEvent {
     Disaster(GroupId),
 }
 
+impl SimEvent {
+    /// Whether its delay grows with the run's pace.
+    fn is_paced(&self) -> bool {
+        use SimEvent::*;
+        matches!(
+            self,
+            ClientTick
+                | MirrorTick
+                | OperatorTick
+                | InjectFault
+                | EndFault(_)
+                | PeriodicCheck
+                | Pruning(_)
+                | RecoveryTick
+        )
+    }
+}
+
 /// The complete state of a run.
 #[derive(Debug)]
 pub(crate) struct World {
@@ -171,6 +193,8 @@ pub(crate) struct World {
     pub(crate) directory: Arc<Directory>,
     pub(crate) random: Random,
     pub(crate) now_us: u64,
+    /// The time at which clients and faults started.
+    pub(crate) began_us: Option<u64>,
     pub(crate) delays: Delays,
     pub(crate) machines: Machines,
     queue: BTreeMap<(u64, u64), SimEvent>,
@@ -203,6 +227,7 @@ pub(crate) struct World {
     pub(crate) ownership: Ownership,
     pub(crate) moves: MoveWorkload,
     pub(crate) reads: ReadWorkload,
+    pub(crate) mirrors: Mirrors,
     pub(crate) recoveries: Recoveries,
     pub(crate) stall: StallWatch,
     pub(crate) crash_points: CrashPoints,
@@ -270,6 +295,7 @@ impl World {
             ownership: Ownership::new(&genesis),
             moves: MoveWorkload::default(),
             reads: ReadWorkload::default(),
+            mirrors: Mirrors::default(),
             recoveries: Recoveries::new(&scenario),
             stall: StallWatch::default(),
             crash_points: CrashPoints::default(),
@@ -284,6 +310,7 @@ impl World {
             genesis,
             random,
             now_us: 0,
+            began_us: None,
             queue: BTreeMap::new(),
             last_id: 0,
             nodes,
@@ -312,6 +339,7 @@ impl World {
 
     /// Runs to the end or to the first violated invariant.
     pub(crate) fn run(&mut self) {
+        self.note_shape();
         self.adopt_directory();
         self.apply_faults();
         self.begin_plan();
@@ -337,6 +365,7 @@ impl World {
 
     pub(crate) fn schedule(&mut self, us: u64, event: SimEvent) {
         let number = self.next_id();
+        let us = if event.is_paced() { us.saturating_mul(self.scenario.pace()) } else { us };
         self.queue.insert((self.now_us.saturating_add(us), number), event);
     }
 
@@ -443,6 +472,8 @@ impl World {
             }
             SimEvent::ClientTick => self.client_tick(),
             SimEvent::ReadTick => self.read_tick(),
+            SimEvent::MirrorTick => self.mirror_tick(),
+            SimEvent::Probe => self.renew_probes(),
             SimEvent::Read(keys) => self.read_strictly(keys),
             SimEvent::OperatorTick => self.operator_tick(),
             SimEvent::EpochTick => self.epoch_tick(),
@@ -478,6 +509,11 @@ impl World {
         let now_us = self.now_us;
         let started = self.node(at).process.as_ref().map_or(now_us, |process| process.started_us);
         Now { tick: Tick(Duration::from_micros(now_us.saturating_sub(started))), wall_ms }
+    }
+
+    /// The time since clients and faults started, in the unit of their intervals: microseconds times the run's pace.
+    pub(crate) fn paced_us(&self) -> u64 {
+        (self.now_us - self.began_us.unwrap_or(0)) / self.scenario.pace()
     }
 
     /// Returns the true wall-clock time. The run starts ten seconds after genesis.
@@ -522,7 +558,9 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         order: Order::starts(home, None, 0),
         opened_unmarked: false,
     };
-    let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
+    let error_ms =
+        scenario.shape().map_or(CLOCK_ERROR_MS, |it| CLOCK_ERROR_MS.min(it.parameters.max_drift_ms / 3));
+    let drawn_ms = random.below(2 * error_ms).cast_signed() - error_ms.cast_signed();
     Node {
         incarnation: 0,
         // Timetables and runs on modelled hardware have no baseline clock error; only explicit faults skew their clocks.

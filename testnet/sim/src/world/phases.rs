@@ -6,7 +6,7 @@ use crate::faults::crash_points::Crash;
 use crate::faults::{SimFault, pruning};
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
-use crate::scenario::{Disks, Epochs, GROUP};
+use crate::scenario::{Disks, Epochs, GROUP, LONG_LIFETIME_MS};
 use crate::workload::contracts;
 use witan_ledger::execute::groups_of;
 use witan_types::action::THREE_PHASE_PROTOCOL;
@@ -186,31 +186,62 @@ impl World {
         if self.scenario.has_operators() {
             self.require_change();
         }
-        let (now_us, wall_ms) = (self.now_us, self.wall_ms());
         let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
         for group in self.live_groups() {
-            let honest: Vec<usize> = self.honest().filter(|at| self.hosts(*at, group)).collect();
-            let newest = self.checkers(group).agreement.newest();
-            let mut liveness = Liveness::healed(now_us, newest, max_timeout_ms, honest.iter().copied());
-            for (place, at) in honest.iter().enumerate() {
-                // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
-                let reads_all = place == 0
-                    && !matches!(
-                        *self.scenario.inner_plan(),
-                        Plan::CrashAt { .. } | Plan::CrashInPipeline(_) | Plan::StopCoordinator { .. }
-                    );
-                let wanted = match self.scenario.recovers() {
-                    true => self.long_lived_owned_by(group, reads_all),
-                    false => self.clients.long_lived(&mut self.random, wall_ms, group, reads_all),
-                };
-                if let Some(transaction) = wanted {
-                    liveness.submitted(transaction.id());
-                    self.record(&transaction);
-                    self.schedule_replica(1_000, *at, group, ReplicaEvent::Submit(transaction.into()));
+            let (now_us, newest) = (self.now_us, self.checkers(group).agreement.newest());
+            let honest = self.honest().filter(|at| self.hosts(*at, group));
+            let liveness = match self.scenario.shape() {
+                None => Liveness::healed(now_us, newest, max_timeout_ms, honest),
+                // No fault lasts long enough for a longer timeout, and the node's fixed timers outlast a shorter one.
+                Some(shape) => {
+                    let timeout_ms = max_timeout_ms.clamp(2_000 * shape.pace, 8_000 * shape.pace);
+                    Liveness::healed(now_us, newest, timeout_ms, honest).without_idle_blocks()
                 }
-            }
-            self.checkers(group).liveness = Some(liveness);
+            };
+            self.probe(group, liveness);
         }
+        self.schedule_probes();
+    }
+
+    /// Gives each honest host of a group a new transaction, which `liveness` awaits.
+    fn probe(&mut self, group: GroupId, mut liveness: Liveness) {
+        let (honest, wall_ms) = (self.honest().filter(|at| self.hosts(*at, group)), self.wall_ms());
+        for (place, at) in honest.collect::<Vec<_>>().into_iter().enumerate() {
+            // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
+            let reads_all = place == 0
+                && !matches!(
+                    *self.scenario.inner_plan(),
+                    Plan::CrashAt { .. } | Plan::CrashInPipeline(_) | Plan::StopCoordinator { .. }
+                );
+            let wanted = match self.scenario.recovers() {
+                true => self.long_lived_owned_by(group, reads_all),
+                false => self.clients.long_lived(&mut self.random, wall_ms, group, reads_all),
+            };
+            if let Some(transaction) = wanted {
+                liveness.submitted(transaction.id());
+                self.record(&transaction);
+                self.schedule_replica(1_000, at, group, ReplicaEvent::Submit(transaction.into()));
+            }
+        }
+        self.checkers(group).liveness = Some(liveness);
+    }
+
+    /// A drawn transaction lifetime may be shorter than the time that a group needs to resume.
+    fn schedule_probes(&mut self) {
+        if self.scenario.shape().is_some() {
+            let lifetime_ms = self.scenario.lifetime_ms(LONG_LIFETIME_MS);
+            self.schedule((lifetime_ms + 2_000 * self.scenario.pace()) * 1_000, SimEvent::Probe);
+        }
+    }
+
+    /// Replaces the transactions that have expired. The deadline stays.
+    pub(crate) fn renew_probes(&mut self) {
+        for group in self.live_groups() {
+            if let Some(liveness) = self.checkers(group).liveness.take_if(|it| it.awaits_transactions()) {
+                self.probe(group, liveness.without_transactions());
+            }
+        }
+        self.schedule_probes();
     }
 
     /// Draws a transaction that ends in `group` under the current slot map, since its hosts may not host other shards.
@@ -270,7 +301,7 @@ impl World {
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;
-        if self.scenario.shards == 1 && self.is_honest(at) && has_ledger {
+        if self.scenario.shards == 1 && !self.scenario.reshards() && self.is_honest(at) && has_ledger {
             self.check_conservation(at);
         }
     }

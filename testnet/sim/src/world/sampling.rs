@@ -121,7 +121,9 @@ impl World {
         let mut open = BTreeSet::new();
         for at in self.honest() {
             let hosted = self.nodes.get(at).and_then(|node| node.groups.get(&group));
-            let Some(hosted) = hosted.filter(|_| self.scenario.shards > 1) else { continue };
+            let Some(hosted) = hosted.filter(|_| self.scenario.shards > 1 || self.scenario.reshards()) else {
+                continue;
+            };
             let found = records::open_transactions(&hosted.disk.store);
             open.extend(found.into_iter().map(|(id, state)| format!("{id} {state} on node {at}")));
         }
@@ -135,6 +137,7 @@ impl World {
             let endings = self.recoveries.timeline.endings().map(|endings| self.endings = endings);
             self.record_result(endings);
             self.record_result(self.recoveries.timeline.check_atomicity(&self.genesis, &self.ownership));
+            self.check_mirrors_at_rest();
         }
         let result = self.recorder.check_history();
         self.record_result(result);

@@ -1,0 +1,27 @@
+//! Simulated networks whose shape follows from the seed.
+
+use crate::common::{hold_every_promise, sample};
+use witan_testnet::sim::{Report, Scenario};
+
+#[test]
+fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
+    let reports = hold_every_promise(sample((1..=23).map(Scenario::of_any_shape)));
+    assert!(reports.iter().any(|it| it.reads.mirrored_changes > 0));
+}
+
+/// `make sim SWEEP=shapes` runs it with a thousand seeds, which must meet every kind of situation.
+#[test]
+fn campaign() {
+    let reports = crate::common::campaign("WITAN_SHAPE_SEEDS", "24..30", Scenario::of_any_shape);
+    let count = |has: fn(&Report) -> bool| reports.iter().filter(|it| has(it)).count();
+    let runs = [
+        ("mirrors compared at rest", count(|it| it.reads.compared_mirrors > 0)),
+        ("shard numbers above 64", count(|it| it.moves.added_shards > 64)),
+        ("shard numbers above 240", count(|it| it.moves.added_shards > 240)),
+        ("recoveries beside nodes that were down", count(|it| it.recoveries.beside_down_nodes > 0)),
+        ("recoveries refused for lack of witnesses", count(|it| it.recoveries.unwitnessed > 0)),
+        ("restores", count(|it| it.recoveries.restores > 0)),
+    ];
+    println!("runs with {runs:?}");
+    assert!(reports.len() < 500 || runs.iter().all(|(_, count)| *count > 0));
+}
