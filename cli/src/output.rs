@@ -1,4 +1,11 @@
 //! Speaking to the user: text for people, or one JSON document; results on stdout, everything else on stderr.
+//!
+//! Every writer escapes what could command a terminal. Those of one line, and the cells of a [`Table`], also escape line
+//! breaks. A text of several lines that has names or messages in it is therefore made of tables and [`lines`].
+
+mod escape;
+#[cfg(test)]
+mod tests;
 
 use crate::error::CliError;
 use serde::Serialize;
@@ -6,6 +13,7 @@ use std::fmt;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
+use witan_input::text::escape;
 
 /// How long a node waits for its warnings to be written before it goes on starting.
 const NODE_WARNING_TIMEOUT: Duration = Duration::from_millis(500);
@@ -79,12 +87,11 @@ impl Output {
         if warnings.is_empty() {
             return;
         }
-        let text =
-            warnings.iter().map(|warning| format!("warning: {warning}")).collect::<Vec<_>>().join("\n");
+        let text = lines(warnings.iter().map(|warning| format!("warning: {warning}")));
         if self.is_node {
-            without_blocking(NODE_WARNING_TIMEOUT, move || self.note(&text))
+            without_blocking(NODE_WARNING_TIMEOUT, move || self.note_lines(&text))
         } else {
-            self.note(&text)
+            self.note_lines(&text)
         }
     }
 
@@ -107,7 +114,7 @@ impl Output {
     pub(crate) fn result<T: Serialize>(&self, value: &T, text: impl FnOnce() -> String) {
         if self.json {
             match serde_json::to_string_pretty(value) {
-                Ok(document) => self.text(&document),
+                Ok(document) => self.text(&escape::json(&document)),
                 Err(error) => self.note(&format!("can't encode the result as JSON: {error}")),
             }
         } else {
@@ -115,10 +122,30 @@ impl Output {
         }
     }
 
-    /// Raw text on stdout, with a line end if it lacks one. A reader who went away is no error.
+    /// Like [`Output::result`], for a value that scripts read: it is escaped only for a terminal.
+    pub(crate) fn value<T: Serialize>(&self, document: &T, text: String) {
+        if self.json || self.stdout_terminal {
+            self.result(document, || text);
+        } else {
+            print_ended(&text);
+        }
+    }
+
+    /// Lines on stdout, with a last line end if it lacks one. A reader who went away is no error.
     pub(crate) fn text(&self, text: &str) {
-        let end = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
-        print(&format!("{text}{end}"));
+        print_ended(&escape::with_shades(&escape::text(text)));
+    }
+
+    /// Like [`Output::has_reader`], for a text of several lines.
+    pub(crate) fn has_reader_of_lines(
+        &self,
+        value: &serde_json::Value,
+        text: impl FnOnce() -> String,
+    ) -> bool {
+        match self.json {
+            true => self.has_reader(value, text),
+            false => print(&format!("{}\n", escape::with_shades(&escape::text(&text())))),
+        }
     }
 
     /// Why not all of the results could be written, if so.
@@ -126,31 +153,41 @@ impl Output {
         UNWRITTEN.get().map(String::as_str)
     }
 
-    /// Raw text on stdout as it is: for a line that will be written over.
-    pub(crate) fn text_without_end(&self, text: &str) {
+    /// A line on stdout in the place of the last one that came this way, on a terminal.
+    pub(crate) fn line_over(&self, text: &str) {
         let mut stdout = std::io::stdout().lock();
-        write!(stdout, "{text}").and_then(|()| stdout.flush()).ok();
+        write!(stdout, "\r\x1b[2K{}", escape(text)).and_then(|()| stdout.flush()).ok();
     }
 
     /// One of many results: a line of JSON, or of text for people.
     pub(crate) fn line(&self, value: &serde_json::Value, text: impl FnOnce() -> String) {
-        self.text(&if self.json { value.to_string() } else { text() });
+        self.has_reader(value, text);
     }
 
     /// The same as [`Output::line`]; false if nobody reads any more.
     pub(crate) fn has_reader(&self, value: &serde_json::Value, text: impl FnOnce() -> String) -> bool {
-        let line = if self.json { value.to_string() } else { text() };
+        let line = if self.json { escape::json(&value.to_string()) } else { escape(&text()) };
         print(&format!("{line}\n"))
     }
 
-    /// A remark on stderr.
+    /// A remark of one line on stderr.
     pub(crate) fn note(&self, text: &str) {
-        writeln!(std::io::stderr().lock(), "{text}").ok();
+        print_note(&escape(text));
+    }
+
+    /// A remark of several lines on stderr.
+    pub(crate) fn note_lines(&self, text: &str) {
+        print_note(&escape::text(text));
+    }
+
+    /// A line of JSON on stderr, for a command whose stdout carries a file.
+    pub(crate) fn note_json(&self, value: &serde_json::Value) {
+        print_note(&escape::json(&value.to_string()));
     }
 
     /// A remark in the place of the last one that came this way, on a terminal.
     pub(crate) fn note_over(&self, text: &str) {
-        write!(std::io::stderr().lock(), "\r\x1b[2K{text}").ok();
+        write!(std::io::stderr().lock(), "\r\x1b[2K{}", escape(text)).ok();
     }
 
     /// A failure: on stderr, and with `--json` as the one document on stdout.
@@ -158,16 +195,18 @@ impl Output {
         if matches!(error, CliError::Exit(_)) {
             return;
         }
+        let error = error.to_string();
         if self.json {
-            self.text(&serde_json::json!({ "error": error.to_string() }).to_string());
+            self.line(&serde_json::json!({ "error": error }), String::new);
         } else if self.stderr_terminal && self.colours {
-            self.note(&format!("\x1b[31merror:\x1b[0m {error}"));
+            print_note(&format!("\x1b[31merror:\x1b[0m {}", escape::error(&error)));
         } else {
-            self.note(&format!("error: {error}"));
+            print_note(&format!("error: {}", escape::error(&error)));
         }
     }
 
-    /// `text` in a shade if stdout is a terminal that may show colours, else as it is.
+    /// `text` in a shade if stdout is a terminal that may show colours, else as it is. Only the writers of
+    /// several lines and [`screen_line`] show the shade.
     pub(crate) fn shade(&self, shade: Shade, text: impl fmt::Display) -> String {
         if !self.is_live() || !self.colours {
             return text.to_string();
@@ -178,8 +217,33 @@ impl Output {
             Shade::Red => 31,
             Shade::Dim => 2,
         };
-        format!("\x1b[{code}m{text}\x1b[0m")
+        let mark = escape::SHADE_MARK.as_str();
+        format!("{mark}{code}m{text}{mark}0m")
     }
+}
+
+/// Joins lines, each of which stays one line whatever it holds.
+pub(crate) fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    lines.into_iter().map(|line| escape(line.as_ref())).collect::<Vec<_>>().join("\n")
+}
+
+/// Indents the lines of a message after its first, so that none can pass for other output.
+pub(crate) fn indented(message: &str) -> String {
+    message.replace("\n  ", "\n").replace('\n', "\n  ")
+}
+
+/// A line with its shades, for a command that draws the whole screen.
+pub(crate) fn screen_line(line: &str) -> String {
+    escape::with_shades(&escape(line))
+}
+
+fn print_note(escaped: &str) {
+    writeln!(std::io::stderr().lock(), "{escaped}").ok();
+}
+
+fn print_ended(text: &str) {
+    let end = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
+    print(&format!("{text}{end}"));
 }
 
 /// Writes to stdout at once; false if that failed. A reader who went away has read what they wanted, and is no error.
@@ -203,12 +267,14 @@ pub(crate) struct Table {
 impl Table {
     /// A table with these headings.
     pub(crate) fn new<T: Into<String>>(headings: impl IntoIterator<Item = T>) -> Table {
-        Table { rows: vec![headings.into_iter().map(Into::into).collect()] }
+        let mut table = Table::default();
+        table.row(headings);
+        table
     }
 
-    /// Adds a row.
+    /// Adds a row, which stays one line whatever its cells hold.
     pub(crate) fn row<T: Into<String>>(&mut self, cells: impl IntoIterator<Item = T>) {
-        self.rows.push(cells.into_iter().map(Into::into).collect());
+        self.rows.push(cells.into_iter().map(|cell| escape(&cell.into())).collect());
     }
 
     fn widths(&self) -> Vec<usize> {

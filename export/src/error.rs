@@ -30,8 +30,9 @@ pub enum ExportError {
 }
 
 impl ExportError {
+    /// The reason is clipped, because it may quote the file.
     pub(crate) fn file(path: &Path, why: impl ToString) -> ExportError {
-        ExportError::File { path: path.to_owned(), why: why.to_string() }
+        ExportError::File { path: path.to_owned(), why: witan_input::text::excerpt(why.to_string()) }
     }
 }
 

@@ -5,9 +5,11 @@ mod tests;
 
 use crate::error::{ExportError, at};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
+use witan_input::json::check_tokens;
 use witan_types::{EngineKind, GroupId, Height};
 
 /// The value of [`Manifest::format`].
@@ -22,6 +24,8 @@ pub(crate) const SNAPSHOT: &str = "proof/state.snapshot";
 pub(crate) const FOLDERS: [&str; 4] = ["state", "blocks", "transactions", "proof"];
 /// The size limit of a manifest, which is enough for about 500,000 ranges of blocks.
 pub const MAX_MANIFEST_BYTES: u64 = 256 * 1024 * 1024;
+/// The most JSON tokens in a file of an export. A manifest has fewer than one for every 6 bytes.
+const MAX_TOKENS: usize = 45_000_000;
 
 /// The description of an export.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -143,19 +147,35 @@ impl Manifest {
     }
 
     pub(crate) fn read(folder: &Path) -> Result<Manifest, ExportError> {
+        /// The field that every format has.
+        #[derive(Deserialize)]
+        struct Head<'a> {
+            #[serde(borrow)]
+            format: Option<&'a RawValue>,
+        }
+
         let path = folder.join(MANIFEST);
         let invalid = |error: serde_json::Error| {
             ExportError::file(&path, format!("it is not the manifest of an export: {error}"))
         };
-        let bytes = read_bounded(&path, MAX_MANIFEST_BYTES)?;
-        let document: serde_json::Value = serde_json::from_slice(&bytes).map_err(invalid)?;
-        if let Some(format) = document.get("format").filter(|format| *format != FORMAT) {
+        let text = read_json(&path, MAX_MANIFEST_BYTES)?;
+        // The parser's errors quote a value whole, and would take six bytes for each of these.
+        if text.bytes().any(|byte| byte > b'~') {
+            return Err(ExportError::file(
+                &path,
+                "it is not the manifest of an export, which is printable ASCII",
+            ));
+        }
+        let head: Head<'_> = serde_json::from_str(&text).map_err(invalid)?;
+        let is_known =
+            |format: &RawValue| serde_json::from_str(format.get()).is_ok_and(|it: String| it == FORMAT);
+        if let Some(format) = head.format.filter(|format| !is_known(format)) {
             return Err(ExportError::file(
                 &path,
                 format!("its format is {format}, and this version reads {FORMAT}"),
             ));
         }
-        let manifest: Manifest = serde_json::from_slice(&bytes).map_err(invalid)?;
+        let manifest: Manifest = serde_json::from_str(&text).map_err(invalid)?;
         let is_inside = |name: &str| match name.split_once('/') {
             Some((folder, file)) => {
                 FOLDERS.contains(&folder) && !file.contains('/') && file.starts_with("group-")
@@ -170,6 +190,14 @@ impl Manifest {
             None => Ok(manifest),
         }
     }
+}
+
+/// Reads a file whose size and tokens allow it to be parsed.
+pub(crate) fn read_json(path: &Path, max_bytes: u64) -> Result<String, ExportError> {
+    let text =
+        String::from_utf8(read_bounded(path, max_bytes)?).map_err(|error| ExportError::file(path, error))?;
+    check_tokens(&text, MAX_TOKENS).map_err(|flaw| ExportError::file(path, flaw.message))?;
+    Ok(text)
 }
 
 pub(crate) fn read_bounded(path: &Path, limit: u64) -> Result<Vec<u8>, ExportError> {

@@ -5,7 +5,7 @@
 
 use crate::coverage::Coverage;
 use crate::error::ExportError;
-use crate::manifest::{RETIRED, read_bounded};
+use crate::manifest::{RETIRED, read_json};
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::path::Path;
@@ -39,7 +39,7 @@ pub(crate) fn check_file(folder: &Path, coverage: &[Coverage]) -> Result<(), Exp
         return Ok(());
     }
     let claimed: BTreeMap<u32, Option<NonZero<Height>>> =
-        serde_json::from_slice(&read_bounded(&path, MAX_FILE_BYTES)?).map_err(|error| {
+        serde_json::from_str(&read_json(&path, MAX_FILE_BYTES)?).map_err(|error| {
             ExportError::file(&path, format!("it does not map shards to heights: {error}"))
         })?;
     let misleads = |it: &Coverage| {

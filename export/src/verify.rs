@@ -4,7 +4,9 @@ use crate::coverage::Coverage;
 use crate::derive::{Blocks, Surveyed};
 use crate::error::ExportError;
 use crate::folder::list;
-use crate::manifest::{BlockRange, FileEntry, GENESIS, MANIFEST, Manifest, SNAPSHOT, read_bounded};
+use crate::manifest::{
+    BlockRange, FileEntry, GENESIS, MANIFEST, Manifest, SNAPSHOT, read_bounded, read_json,
+};
 use crate::retired;
 use crate::table::Table;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +16,8 @@ use witan_types::{BlockId, Genesis};
 
 /// The maximum size of a table's file or the genesis.
 pub(crate) const MAX_FILE_BYTES: u64 = 1024 * 1024 * 1024;
+/// The size limit of the genesis, which an export writes with indentation.
+const MAX_GENESIS_BYTES: u64 = 4 * witan_node::genesis_file::MAX_GENESIS_BYTES;
 
 /// Verifies that every row of an export, and its manifest, follow from blocks that the network of `genesis` has sealed.
 /// It may hold any range of each group's blocks, or none: see [`verify_with_coverage`].
@@ -91,9 +95,9 @@ pub fn verify_with_coverage(
 }
 
 fn genesis_entry(path: &Path, trusted: &Genesis) -> Result<FileEntry, ExportError> {
-    let contents = read_bounded(path, MAX_FILE_BYTES)?;
-    match serde_json::from_slice::<Genesis>(&contents) {
-        Ok(copy) if copy.chain() == trusted.chain() => Ok(FileEntry::of(GENESIS, 0, &contents)),
+    let contents = read_json(path, MAX_GENESIS_BYTES)?;
+    match serde_json::from_str::<Genesis>(&contents) {
+        Ok(copy) if copy.chain() == trusted.chain() => Ok(FileEntry::of(GENESIS, 0, contents.as_bytes())),
         _ => Err(ExportError::file(path, "it differs from the trusted genesis")),
     }
 }

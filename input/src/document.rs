@@ -93,7 +93,7 @@ impl Document {
     /// Parses the text as JSON.
     ///
     /// # Errors
-    /// The first syntax error, or else every repeated, unknown or invalid field and the first missing field of each object.
+    /// The first syntax error or exceeded limit, or else every repeated, unknown or invalid field and the first missing field of each object.
     /// Messages quote the file: for one with a secret, show only the positions.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, InputError> {
         json::parse(&self.text).map_err(|flaws| {

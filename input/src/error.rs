@@ -1,11 +1,10 @@
 //! Errors that list the problems of one file with their positions.
 
+use crate::text::{MAX_EXCERPT_CHARS, escape};
 use std::fmt;
 
 /// The most problems that one error lists.
 pub const MAX_PROBLEMS: usize = 50;
-/// The most characters of one problem's message, which may quote the file.
-const MAX_MESSAGE_CHARS: usize = 600;
 
 /// A position in a text. Lines and columns count from 1, and columns count characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,12 +53,7 @@ impl fmt::Display for Problem {
         }
         let mut characters = self.message.chars();
         // A message may quote the file, whose control characters must not reach a terminal.
-        for character in characters.by_ref().take(MAX_MESSAGE_CHARS) {
-            match character.is_control() {
-                true => write!(f, "{}", character.escape_default())?,
-                false => write!(f, "{character}")?,
-            }
-        }
+        f.write_str(&escape(&characters.by_ref().take(MAX_EXCERPT_CHARS).collect::<String>()))?;
         if characters.next().is_some() { f.write_str("...") } else { Ok(()) }
     }
 }

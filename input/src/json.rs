@@ -1,8 +1,10 @@
-//! Strict JSON: no repeated field, bounded nesting, and all problems in one pass.
+//! Strict JSON: no repeated field, bounded nesting and memory, and all problems in one pass.
 
+mod budget;
 mod tokens;
 mod tree;
 
+pub use budget::{MAX_TOKENS, check_tokens};
 pub(crate) use tree::Node;
 
 use crate::MAX_PROBLEMS;
@@ -73,7 +75,7 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Vec<Flaw>> {
         let flaw = Flaw::of(&error, text);
         return Err(vec![Flaw { message: format!("invalid JSON: {}", flaw.message), ..flaw }]);
     }
-    check_depth(text).map_err(|flaw| vec![flaw])?;
+    check_depth(text).and_then(|()| check_tokens(text, MAX_TOKENS)).map_err(|flaw| vec![flaw])?;
     let first = match check_structure(text).map(|()| serde_json::from_str(text)) {
         Ok(Ok(value)) => return Ok(value),
         Ok(Err(error)) => Flaw::of(&error, text),

@@ -3,6 +3,8 @@
 //! A [`Document`] is read under a size limit from a file, pipe or stream. It may be UTF-8 or UTF-16, with or without a byte
 //! order mark, and may use LF, CRLF or CR line ends. An [`InputError`] lists every problem with its line and column.
 //!
+//! Readers of other untrusted input share [`json::check_tokens`] and [`text`].
+//!
 //! ```
 //! use witan_input::Document;
 //!
@@ -19,6 +21,7 @@ mod error;
 pub mod json;
 mod redact;
 pub mod sniff;
+pub mod text;
 pub mod toml;
 
 pub use document::Document;

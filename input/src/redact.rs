@@ -3,11 +3,12 @@
 use crate::{InputError, Problem};
 
 /// Parts of JSON error messages, each with a replacement that quotes nothing.
-const CAUSES: [(&str, &str); 4] = [
+const CAUSES: [(&str, &str); 5] = [
     ("duplicate field", "duplicate field"),
     ("unknown field", "unknown field"),
     ("missing field", "a required field is missing"),
     ("nested deeper", "nested too deeply"),
+    ("too many values", "too many values"),
 ];
 
 impl InputError {

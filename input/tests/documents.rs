@@ -144,3 +144,30 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_text_of_tiny_containers_is_refused_before_it_becomes_a_tree() {
+    let list = |item: &str| format!("[{}0]", item.repeat(100_000));
+    for item in [r#"{"a":0},"#, "{},", "[[0]],"] {
+        let error = Document::from_text("file", &list(item)).json::<IgnoredAny>().unwrap_err();
+        assert!(error.to_string().contains("too many values"), "{item}: {error}");
+    }
+    // The densest op, numbers, and brackets that are only text.
+    for item in [r#"{"op":"get","key":"a"},"#, "0,", r#""\"{[{[{[","#] {
+        Document::from_text("file", &list(item)).json::<IgnoredAny>().unwrap();
+    }
+}
+
+#[test]
+fn padding_does_not_raise_the_limit_of_tokens() {
+    let text = format!(r#"[{{"a":0}},1]{}"#, " ".repeat(100));
+    assert_eq!(witan_input::json::check_tokens(&text, 22), Ok(()));
+    assert_eq!(witan_input::json::check_tokens(&text, 21).unwrap_err().offset, 8);
+}
+
+#[test]
+fn untrusted_text_is_escaped_and_keeps_its_ends() {
+    use witan_input::text::{clip, escape};
+    assert_eq!(escape("é\n\r\x1b\u{9b}\u{2028}\u{202e}\\"), r"é\n\r\u{1b}\u{9b}\u{2028}\u{202e}\");
+    assert_eq!([clip("é\ncd", 4), clip("é\ncdé", 4)], [r"é\ncd", r"é\n…dé"]);
+}

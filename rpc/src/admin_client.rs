@@ -1,5 +1,6 @@
 //! A client for a node's admin socket.
 
+use crate::any_json::{AnyJson, bounded};
 use crate::download::{Download, REPORT_HEADER};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::{Body as _, Buf as _, Bytes, Incoming};
@@ -52,7 +53,7 @@ impl AdminDownload {
         match (head.status, head.headers.get(REPORT_HEADER), body.size_hint().exact()) {
             (StatusCode::METHOD_NOT_ALLOWED, ..) => Ok(None),
             (StatusCode::OK, Some(report), Some(bytes)) => {
-                let report = serde_json::from_slice(report.as_bytes())?;
+                let report = parse(report.as_bytes())?;
                 Ok(Some(AdminDownload { report, bytes, body, unread: Bytes::new() }))
             }
             _ => {
@@ -99,5 +100,10 @@ async fn send(path: &Path, request: Builder, body: Bytes) -> io::Result<Response
 
 async fn read_json(body: Incoming) -> io::Result<Value> {
     let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(io::Error::other)?;
-    Ok(serde_json::from_slice(&body.to_bytes())?)
+    parse(&body.to_bytes())
+}
+
+fn parse(json: &[u8]) -> io::Result<Value> {
+    let AnyJson(value) = serde_json::from_str(bounded(str::from_utf8(json).map_err(io::Error::other)?)?)?;
+    Ok(value)
 }

@@ -10,6 +10,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Vis
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt;
+use witan_input::json::{MAX_TOKENS, check_tokens};
 
 /// Any JSON. What an object's keys are called changes nothing, and it is nested as deep as its reader allows: 128 for `serde_json`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -35,6 +36,14 @@ impl JsonSchema for AnyJson {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         Value::json_schema(generator)
     }
+}
+
+/// Returns a stranger's JSON if it has few enough tokens to be parsed.
+///
+/// # Errors
+/// If it has not.
+pub(crate) fn bounded(json: &str) -> serde_json::Result<&str> {
+    check_tokens(json, MAX_TOKENS).map(|()| json).map_err(|flaw| serde_json::Error::custom(flaw.message))
 }
 
 /// Reads any JSON.

@@ -176,7 +176,8 @@ pub struct ErrorView {
 
 impl From<&ErrorObjectOwned> for ErrorView {
     fn from(object: &ErrorObjectOwned) -> ErrorView {
-        let data = object.data().and_then(|data| serde_json::from_str(data.get()).ok());
+        let data =
+            object.data().and_then(|data| any_json::bounded(data.get()).and_then(serde_json::from_str).ok());
         let AnyJson(data) = data.unwrap_or_default();
         ErrorView { code: object.code(), message: object.message().to_owned(), data }
     }

@@ -138,12 +138,14 @@ impl<'a> Arguments<'a> {
     /// Splits `json`, an object, an array or nothing, into the parameters called `names`.
     ///
     /// # Errors
-    /// For a parameter too many, an unknown name, or one given twice.
+    /// For a parameter too many, an unknown name, one given twice, or too many JSON tokens.
     pub fn split(json: Option<&'a str>, names: &[&'static str]) -> Result<Arguments<'a>, RpcError> {
         let shape = || RpcError::parameter("params", "an object or an array of distinct parameters");
         let given = match json {
             None => Given::ByPosition(Vec::new()),
             Some(json) => {
+                crate::any_json::bounded(json)
+                    .map_err(|error| RpcError::parameter_got("params", "fewer objects and arrays", error))?;
                 let mut json = serde_json::Deserializer::from_str(json);
                 json.deserialize_any(GivenVisitor).map_err(|_| shape())?
             }

@@ -14,6 +14,7 @@ from .export import Export
 from .formats import write_csv, write_json
 from .job import BUILT_IN, Job
 from .mapreduce import run
+from .terminal import clip, escape
 
 RUN_EXAMPLE = "Example:\n  witan-analytics run wordcount ledger --out words.jsonl"
 SQL_EXAMPLE = "Example:\n  witan-analytics sql ledger 'SELECT type, count(*) FROM state GROUP BY type'"
@@ -46,6 +47,7 @@ def _parser() -> argparse.ArgumentParser:
     sql.add_argument("folder", metavar="DIR", help="the export")
     sql.add_argument("query", metavar="QUERY")
     sql.add_argument("--format", choices=["table", "csv", "json"], help="[default: table on a terminal, otherwise csv]")
+    sql.add_argument("--raw", action="store_true", help="in CSV, keep text that a spreadsheet would take for a formula")
     sql.set_defaults(command=_sql)
     return parser
 
@@ -125,9 +127,11 @@ def _sql(arguments: argparse.Namespace) -> int:
         with connect(export) as connection:
             if (result := connection.sql(arguments.query)) is not None:
                 if style == "table":
-                    print(result)
+                    print(escape(str(result)))
+                elif style == "csv":
+                    write_csv(result.columns, result.iter_rows(), sys.stdout, raw=arguments.raw)
                 else:
-                    (write_csv if style == "csv" else write_json)(result.columns, result.iter_rows(), sys.stdout)
+                    write_json(result.columns, result.iter_rows(), sys.stdout)
     except duckdb.Error as error:
         raise AnalyticsError(str(error)) from None
     # DuckDB opens the files after their hashes were checked.
@@ -150,8 +154,10 @@ def main() -> int:
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
     except (AnalyticsError, OSError) as error:
+        message = clip(str(error))
         if arguments.json:
-            print(json.dumps({"error": str(error)}))
+            print(json.dumps({"error": message}))
         else:
-            print(f"error: {error}", file=sys.stderr)
+            # The indentation keeps a quoted value from passing for other output.
+            print("error:", escape(message).replace("\n", "\n  "), file=sys.stderr)
         return 1

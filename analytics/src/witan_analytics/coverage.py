@@ -1,11 +1,11 @@
 """Which groups lack blocks in an export. `witan verify` checks what this reads against seals."""
 
-import json
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from .errors import AnalyticsError
+from .json_files import read_json
 
 MAX_RETIRED_BYTES = 1024 * 1024
 
@@ -38,7 +38,7 @@ def _retired_ends(path: Path) -> dict[int, int | None]:
     """None stands for an end that the export lacks."""
     try:
         with path.open("rb") as file:
-            ends = {int(group): end for group, end in json.loads(file.read(MAX_RETIRED_BYTES)).items()}
+            ends = {int(group): end for group, end in read_json(file, MAX_RETIRED_BYTES).items()}
         if not all(end is None or (type(end) is int and end > 0) for end in ends.values()):
             raise ValueError("a height is a positive integer")
         return ends

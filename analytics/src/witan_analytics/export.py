@@ -1,7 +1,6 @@
 """Reads the manifest and the records of an export. Only `witan verify` checks them against seals."""
 
 import hashlib
-import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -12,6 +11,7 @@ from pyarrow import parquet  # type: ignore[import-untyped]
 
 from .coverage import Coverage
 from .errors import AnalyticsError
+from .json_files import read_json
 
 Record = dict[str, Any]
 
@@ -67,7 +67,7 @@ class File:
 
     def _rows(self, contents: BinaryIO) -> Iterator[Record]:
         if self.table == "genesis":
-            for entry in json.load(contents).get("balances", []):
+            for entry in read_json(contents).get("balances", []):
                 yield {"account": entry["account"], "balance": str(entry["balance"])}
             return
         with parquet.ParquetFile(contents, pre_buffer=False) as file:
@@ -89,7 +89,8 @@ class Export:
         root = Path(folder).resolve()
         path = root / "manifest.json"
         try:
-            manifest = json.loads(path.read_bytes())
+            with path.open("rb") as contents:
+                manifest = read_json(contents)
             if manifest["format"] != FORMAT:
                 raise AnalyticsError(f"{path} has format {manifest['format']!r}, and this version reads {FORMAT!r}")
             files = tuple(

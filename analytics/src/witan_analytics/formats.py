@@ -1,19 +1,36 @@
 """Writes the result of a query as CSV or as JSON lines."""
 
 import csv
+import io
 import itertools
 import json
 import math
+import re
 from collections.abc import Iterable, Sequence
 from typing import TextIO
 
+from .terminal import escape
+
 Rows = Iterable[Sequence[object]]
 
+# How a formula can start, according to OWASP's "CSV Injection". Some spreadsheets trim spaces first.
+FORMULA = re.compile(r"[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20]")
+# Counters and balances are text in an export.
+NUMBER = re.compile(r"[+-]?[0-9]+(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 
-def write_csv(columns: Sequence[str], rows: Rows, out: TextIO) -> None:
-    writer = csv.writer(out, lineterminator="\n")
-    writer.writerow(columns)
-    writer.writerows(map(_cell, row) for row in rows)
+
+def write_csv(columns: Sequence[str], rows: Rows, out: TextIO, *, raw: bool = False) -> None:
+    """Unless `raw`, text is kept from becoming a spreadsheet's formula or a terminal's command."""
+    line = io.StringIO()
+    # Some versions of Python quote a line break only if the terminator has it.
+    writer = csv.writer(line, lineterminator="\r\n")
+    escapes = not raw and out.isatty()
+    for row in itertools.chain([columns], rows):
+        writer.writerow(map(_cell, row if raw else map(_without_formula, row)))
+        text = line.getvalue().removesuffix("\r\n") + "\n"
+        out.write(escape(text) if escapes else text)
+        line.seek(0)
+        line.truncate()
 
 
 def write_json(columns: Sequence[str], rows: Rows, out: TextIO) -> None:
@@ -48,6 +65,11 @@ def _plain(value: object) -> object:
 
 def _text(value: object) -> str:
     return f"0x{value.hex()}" if isinstance(value, bytes) else str(value)
+
+
+def _without_formula(value: object) -> object:
+    is_formula = isinstance(value, str) and FORMULA.match(value) and not NUMBER.fullmatch(value)
+    return f"'{value}" if is_formula else value
 
 
 def _cell(value: object) -> str:

@@ -3,7 +3,7 @@
 use super::maintenance::{HomeArg, on_node, size};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::{Output, Table};
+use crate::output::{Output, Table, lines};
 use serde_json::json;
 use std::fmt::Write as _;
 use witan_node::home::Home;
@@ -104,7 +104,7 @@ fn show_verification(report: &VerifyReport) -> String {
     for same_repair in report.damage.chunk_by(|one, other| one.repair == other.repair) {
         for damage in same_repair {
             let place = damage.group.map(|group| format!(" in group {group}")).unwrap_or_default();
-            writeln!(text, "Damage{place}: {}", damage.what).ok();
+            writeln!(text, "Damage{place}: {}", lines([&damage.what])).ok();
         }
         same_repair.first().map(|damage| writeln!(text, "Repair: {}", damage.repair));
     }

@@ -5,6 +5,7 @@ mod merge;
 use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::lines;
 use futures::future::join_all;
 use merge::{Answer, GroupFacts};
 use std::time::Duration;
@@ -39,7 +40,7 @@ pub(crate) async fn run(_: Args, context: &Context) -> Result<(), CliError> {
         false => named_nodes(&named, &context.client_options()?.timeout(ANSWER_TIMEOUT)).await?,
     };
     let document = serde_json::json!({ "summary": summary, "nodes": answers });
-    context.output.result(&document, || summary);
+    context.output.result(&document, || lines([summary]));
     Ok(())
 }
 

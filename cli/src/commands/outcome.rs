@@ -1,6 +1,7 @@
 //! A transaction's outcome as text.
 
 use crate::commands::text;
+use witan_input::text::escape;
 use witan_rpc::{
     FailedCall, Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView, WitnessView,
 };
@@ -10,7 +11,7 @@ use witan_types::contract::{CallCause, result_owner};
 pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     let mut text = status.status.name().to_owned();
     if let Some(reason) = status.result.as_ref().and_then(|result| result.reason.as_ref()) {
-        text += &format!(": {reason}");
+        text += &format!(": {}", escape(reason));
     }
     if let (Some(group), Some(height)) = (status.group, status.height) {
         text += &format!(" in block {height} of group {group}");
@@ -97,7 +98,7 @@ pub(super) fn advise_on_failed_call(failed: &FailedCall) -> String {
 }
 
 pub(super) fn describe_failed_call(failed: &FailedCall) -> String {
-    text::escape_controls(&format!("{} ({})", failed.message, failed.cause))
+    escape(&format!("{} ({})", failed.message, failed.cause))
 }
 
 /// Describes one group's phase of a cross-shard transaction.

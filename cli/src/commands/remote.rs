@@ -4,6 +4,7 @@ use crate::commands::text::encoding;
 use crate::context::Context;
 use crate::error::CliError;
 use std::time::{Duration, Instant};
+use witan_input::text::excerpt;
 use witan_rpc::{At, Client, ClientError, Encoded, Encoding, RpcError, TransactionDetail};
 use witan_types::{BlockId, GroupId};
 
@@ -22,7 +23,7 @@ pub(crate) fn connect(context: &Context) -> Result<Client, CliError> {
 /// A node's answer that is no result, with the next step.
 #[expect(clippy::needless_pass_by_value, reason = "it stands in map_err")]
 pub(crate) fn failed(error: ClientError) -> CliError {
-    CliError::failed(format!("{error}; {}", error.hint()))
+    CliError::failed(format!("{error}; {}", excerpt(error.hint())))
 }
 
 /// Has an answer written as text, or as hex if the user wants it; says which. A part that is no text says so itself.

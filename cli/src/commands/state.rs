@@ -212,7 +212,7 @@ fn show(
     out: Option<&Path>,
     context: &Context,
 ) -> Result<(), CliError> {
-    let shown = value.value.as_ref().map(|value| text::show_value(value, hex));
+    let shown = value.value.as_ref().map(|value| text::whole_value(value, hex));
     let encoding = write_readable(&mut value, hex);
     let document = epochs.attach(with_encoding(&value, encoding)?);
     if let Some(path) = out {
@@ -226,7 +226,7 @@ fn show(
             value.expires_at_ms.map_or(String::new(), |at_ms| format!(", expires in {} s", left(at_ms)));
         context.output.note(&format!("{what}{expiry}, {}{proof}", place(&value.at)));
     }
-    context.output.result(&document, || shown.unwrap_or_default());
+    context.output.value(&document, shown.unwrap_or_default());
     Ok(())
 }
 
@@ -255,7 +255,7 @@ fn show_slot(
 fn table_of(items: &[ScanItem], hex: bool) -> Table {
     let mut table = Table::new(["KEY", "VALUE", "WRITTEN AT"]);
     for ScanItem { key, value, version, .. } in items {
-        let value = value.as_ref().map_or(String::new(), |value| text::show_value(value, hex));
+        let value = value.as_ref().map_or(String::new(), |value| text::whole_value(value, hex));
         table.row([text::show(key, hex), shorten(&value), written_at(*version).to_string()]);
     }
     table

@@ -3,7 +3,7 @@
 use crate::commands::remote::{connect, failed};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::Table;
+use crate::output::{Table, lines};
 use witan_rpc::{Direction, GroupStatus, Health, NodeStatus, PeerView, Standing};
 
 /// Show a node's readiness, and its progress in each group.
@@ -49,15 +49,13 @@ fn describe(status: &NodeStatus, health: &Health) -> String {
         ]);
     }
     let problems = health.details.iter().chain(health.warnings.iter().map(|warning| &warning.text));
-    format!(
-        "{}: {state}; {role}; peers: {}\nnode     {}\nchain    {}\nversion  {}\n\n{table}{}",
-        status.name.as_deref().unwrap_or("node").escape_debug(),
-        status.peers,
-        status.node_id,
-        status.chain,
-        status.version,
-        problems.map(|text| format!("\n{text}")).collect::<String>()
-    )
+    let head = lines([
+        format!("{}: {state}; {role}; peers: {}", status.name.as_deref().unwrap_or("node"), status.peers),
+        format!("node     {}", status.node_id),
+        format!("chain    {}", status.chain),
+        format!("version  {}", status.version),
+    ]);
+    format!("{head}\n\n{table}{}", lines([""].into_iter().chain(problems.map(String::as_str))))
 }
 
 fn standing(group: &GroupStatus) -> &'static str {

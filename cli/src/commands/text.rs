@@ -1,6 +1,7 @@
 //! Keys, values and durations as users write and read them.
 
 use std::time::Duration;
+use witan_input::text::escape;
 use witan_rpc::{Encoding, ValueView};
 
 /// How the command line writes keys and values.
@@ -30,30 +31,34 @@ pub(crate) fn contract_input(text: &str, hex: bool) -> Result<Vec<u8>, String> {
     hex::decode(text).map_err(|error| format!("the input starts with 0x, but is not valid hex ({error})"))
 }
 
-/// Like [`show`], but as hex if the text has several lines, which could pass for other output.
+/// Like [`show`], but as hex if the text has several lines.
 pub(crate) fn show_line(bytes: &[u8], hex: bool) -> String {
     show(bytes, hex || bytes.contains(&b'\n'))
 }
 
-/// Text from a contract or a node, with its control characters escaped.
-pub(crate) fn escape_controls(text: &str) -> String {
-    let escape = |char: char| if char.is_control() { char.escape_debug().to_string() } else { char.into() };
-    text.chars().map(escape).collect()
+/// Bytes for people, on one line.
+pub(crate) fn show(bytes: &[u8], hex: bool) -> String {
+    escape(&whole(bytes, hex))
 }
 
-/// Bytes for people: as text if they are printable, else as hex.
-pub(crate) fn show(bytes: &[u8], hex: bool) -> String {
+/// A value for people, on one line.
+pub(crate) fn show_value(value: &ValueView, hex: bool) -> String {
+    escape(&whole_value(value, hex))
+}
+
+/// Bytes as text, with its line breaks, if they are printable, else as hex.
+pub(crate) fn whole(bytes: &[u8], hex: bool) -> String {
     let text = std::str::from_utf8(bytes).ok().filter(|_| !hex);
     let printable =
         text.filter(|text| !text.chars().any(|char| char.is_control() && char != '\n' && char != '\t'));
     printable.map_or_else(|| format!("0x{}", hex::encode(bytes)), str::to_owned)
 }
 
-/// A value for people; a list one item a line.
-pub(crate) fn show_value(value: &ValueView, hex: bool) -> String {
+/// A value with its line breaks; a list has one item a line.
+pub(crate) fn whole_value(value: &ValueView, hex: bool) -> String {
     match value {
-        ValueView::Bytes(bytes) => show(bytes, hex),
-        ValueView::List(items) => items.iter().map(|item| show(item, hex)).collect::<Vec<_>>().join("\n"),
+        ValueView::Bytes(bytes) => whole(bytes, hex),
+        ValueView::List(items) => items.iter().map(|item| whole(item, hex)).collect::<Vec<_>>().join("\n"),
         ValueView::Counter(count) => count.to_string(),
         ValueView::Balance(balance) => balance.to_string(),
     }
@@ -114,7 +119,8 @@ mod tests {
 
     #[test]
     fn bytes_that_would_upset_a_terminal_are_shown_as_hex() {
-        assert_eq!(show("grün\n".as_bytes(), false), "grün\n");
+        assert_eq!(whole("grün\n".as_bytes(), false), "grün\n");
+        assert_eq!(show("grün\n".as_bytes(), false), "grün\\n");
         assert_eq!(show(b"\x1b[2J", false), "0x1b5b324a");
         assert_eq!(show(&[0xff], false), "0xff");
         assert_eq!(show(b"a", true), "0x61");

@@ -10,7 +10,8 @@ use crate::error::CliError;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_export::Coverage;
-use witan_input::Document;
+use witan_input::text::{escape, excerpt};
+use witan_input::{Document, MAX_PROBLEMS};
 use witan_light::Verifier;
 use witan_rpc::Client;
 use witan_testnet::local::LocalError;
@@ -100,7 +101,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
         object.insert("transaction".into(), transaction);
     }
     context.output.result(&document, || {
-        format!("verified: {}{caveat} Chain {chain}.{}", proved.statement, proved.details)
+        format!("verified: {}{caveat} Chain {chain}.{}", escape(&proved.statement), proved.details)
     });
     Ok(())
 }
@@ -206,7 +207,9 @@ pub(super) fn local_genesis(context: &Context) -> Result<PathBuf, CliError> {
 }
 
 fn refuse(file: &Path, why: &dyn std::fmt::Display) -> CliError {
-    CliError::failed(format!("not verified: {}: {why}", file.display()))
+    // The reason may quote the document. A list of problems has a heading.
+    let why: Vec<String> = why.to_string().lines().take(MAX_PROBLEMS + 1).map(excerpt).collect();
+    CliError::failed(format!("not verified: {}: {}", file.display(), why.join("\n")))
 }
 
 /// What a proof rests on beside signatures, where that is more than their quorum.

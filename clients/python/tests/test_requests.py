@@ -59,6 +59,15 @@ class RequestsTest(WithFakes):
         with self.assertRaises(TransportError):
             await anext(await client.subscribe("consensus_subscribe"))
 
+    async def test_responses_and_notifications_are_bounded_by_tokens(self):
+        wide, dense = {"type": [{"a": 0}] * 20_000}, [{"op": "get", "key": "a"}, 0, '"{[{[{['] * 20_000
+        client = self.client(await self.node(tx_get=[wide], tx_list=[dense], consensus_subscribe=[[wide]]), retry_for=0)
+        with self.assertRaisesRegex(MalformedError, "too many JSON values"):
+            await client.call("tx_get")
+        with self.assertRaisesRegex(MalformedError, "too many JSON values"):
+            await anext(await client.subscribe("consensus_subscribe"))
+        self.assertEqual(await client.call("tx_list"), dense)
+
     @patch("witan.scan.MAX_EMPTY_PAGES", 3)
     async def test_a_scan_without_progress_ends(self):
         for cursors, message in (("a", "did not advance"), ("abc", "empty pages")):

@@ -3,6 +3,7 @@
 import { joined, shown, utf8 } from "./bytes.js";
 import { HostRefusal, HttpRefusal, TransportError, WitanError, isObject } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
+import { hasTooManyTokens } from "./json-tokens.js";
 import type { Methods } from "./rpc-types.js";
 import {
   type SubscriptionName,
@@ -248,6 +249,9 @@ async function readBounded(response: Response): Promise<string> {
 
 /** The JSON of an answer, whatever its status: a node says in JSON what is wrong. */
 function readAnswer(text: string, status: number): unknown {
+  if (hasTooManyTokens(text)) {
+    throw new TransportError("the response has too many JSON values");
+  }
   try {
     return JSON.parse(text);
   } catch {

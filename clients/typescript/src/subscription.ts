@@ -2,6 +2,7 @@
 
 import { shown } from "./bytes.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
+import { hasTooManyTokens } from "./json-tokens.js";
 import { type From, type Position, arePositions, isEnd, withPositions, withProgress } from "./positions.js";
 import type { Methods, StateNews } from "./rpc-types.js";
 
@@ -399,6 +400,9 @@ export class SubscriptionSocket {
 
   #receive(data: unknown): void {
     this.#heard();
+    if (hasTooManyTokens(String(data))) {
+      return this.#lose("a message has too many JSON values");
+    }
     let message: unknown;
     try {
       message = JSON.parse(String(data));

@@ -7,11 +7,15 @@ use crate::config::{Config, LogFormat};
 use crate::os::signals::leave_sigterm_to_prompt;
 use queue::LineQueue;
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::fmt;
 use std::io::{self, IsTerminal as _, Write};
 use std::panic::PanicHookInfo;
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
+use tracing::field::Field;
+use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
@@ -61,13 +65,22 @@ fn subscribe(config: &Config) {
     let lines = tracing_subscriber::fmt::layer().with_writer(|| Queued).with_ansi(is_terminal);
     let log = tracing_subscriber::registry().with(filter);
     let started = if human {
-        log.with(lines).try_init()
+        log.with(lines.fmt_fields(debug_fn(write_field).delimited(" "))).try_init()
     } else {
         log.with(lines.json().flatten_event(true)).try_init()
     };
     // A program that embeds the node may have a subscriber of its own.
     if started.is_ok() {
         drop(LOG_FILTER.set(handle));
+    }
+}
+
+/// Writes a field of a line for people. It is escaped, because it may hold a validator's name or a peer's text.
+fn write_field(line: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = witan_input::text::escape(&format!("{value:?}"));
+    match field.name() {
+        "message" => line.write_str(&value),
+        name => write!(line, "{name}={value}"),
     }
 }
 

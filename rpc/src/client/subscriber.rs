@@ -3,6 +3,7 @@
 use super::raw::{self, Call, Parameters};
 use super::transport::Connector;
 use super::{Answer, ClientError, ClientOptions, failure};
+use crate::any_json::bounded;
 use crate::error::{ErrorView, RpcError};
 use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
@@ -392,7 +393,7 @@ pub struct Following<S: Subscription> {
     subscriber: Subscriber,
     request: S,
     positions: BTreeMap<GroupId, Bookmark>,
-    stream: Option<Stream<Notification<Item<S::News>>>>,
+    stream: Option<Stream<Box<RawValue>>>,
     /// The number of the newest notification of `stream`.
     seq: u64,
     is_over: bool,
@@ -443,11 +444,12 @@ impl<S: Follow> Following<S> {
     /// Handles one notification, and returns it if it is an event.
     async fn receive(&mut self) -> Answer<Option<S::News>> {
         let Some(stream) = &mut self.stream else { return Ok(None) };
-        match stream.next().await {
+        let parse = |json: Box<RawValue>| serde_json::from_str(bounded(json.get())?);
+        match stream.next().await.map(|json| json.and_then(parse)) {
             Some(Ok(notification)) => self.take(notification),
             Some(Err(error)) => {
                 self.stream = None;
-                Err(ClientError::Answer { method: S::NAME, why: error.to_string() })
+                Err(raw::invalid(S::NAME, &error))
             }
             None => match self.stream.take().and_then(|stream| stream.close_reason()) {
                 Some(SubscriptionCloseReason::Lagged) => Ok(None),

@@ -134,3 +134,15 @@ async fn a_released_node_is_asked_again_without_progress_generations_and_ends() 
     assert_eq!(asked, json!({"group": 1, "from": [from[0]]}));
     assert_eq!(blocks.unwrap().bookmarks(), bookmarks);
 }
+
+#[tokio::test]
+async fn a_notification_of_too_many_tokens_is_not_parsed() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("ws://{}", listener.local_addr().unwrap());
+    let (subscriber, mut script) = tokio::join!(Subscriber::connect(&url), Script::accept(&listener));
+    let subscriber = subscriber.unwrap();
+    let (mut changes, _) = tokio::join!(follow(&subscriber, "0x".into()), script.subscription("wide"));
+    script.tell("wide", json!({"seq": 2, "type": "end", "more": vec![json!({}); 20_000]})).await;
+    let error = changes.next().await.unwrap_err().to_string();
+    assert!(error.contains("too many values"), "{error}");
+}

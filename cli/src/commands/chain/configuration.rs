@@ -1,7 +1,7 @@
 //! The configuration, for people.
 
 use crate::commands::governance::describe_action;
-use crate::output::Table;
+use crate::output::{Table, lines};
 use serde_json::Value;
 use witan_rpc::{ApprovalView, ConfigurationView, ValidatorEntry};
 use witan_types::genesis::Parameters;
@@ -59,6 +59,6 @@ fn approved(approval: &ApprovalView, now: &Parameters, validators: &[ValidatorEn
         }
     };
     let by: Vec<String> = approval.operators.iter().map(|operator| operator.0.to_string()).collect();
-    let (version, what) = (approval.change.version, what.join(" "));
+    let (version, what) = (approval.change.version, lines([what.join(" ")]));
     format!("approved for version {version}: {what}\n  {}\n  by {}", approval.hash, by.join("\n     "))
 }

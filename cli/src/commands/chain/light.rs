@@ -1,5 +1,6 @@
 //! What people read of light blocks and epochs.
 
+use crate::output::lines;
 use witan_rpc::{EpochView, LightBlockView};
 use witan_types::GroupId;
 
@@ -32,18 +33,15 @@ pub(super) fn describe_epoch(epoch: &EpochView) -> String {
         }
         None => "is active".into(),
     };
-    let mut text = format!(
-        "epoch {} of group {}: {} ({}), quorum {} of {} members; it {until}\nhash  {}",
+    let head = format!(
+        "epoch {} of group {}: {} ({}), quorum {} of {} members; it {until}",
         epoch.epoch,
         epoch.group,
         epoch.engine,
         epoch.faults,
         epoch.quorum,
-        epoch.members.len(),
-        epoch.hash
+        epoch.members.len()
     );
-    for member in &epoch.members {
-        text += &format!("\n  {}  {}  {}", member.index, member.name, member.key);
-    }
-    text
+    let members = epoch.members.iter().map(|it| format!("  {}  {}  {}", it.index, it.name, it.key));
+    lines([head, format!("hash  {}", epoch.hash)].into_iter().chain(members))
 }

@@ -5,6 +5,7 @@ use crate::commands::nodes::Nodes;
 use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::lines;
 use serde_json::json;
 use std::collections::BTreeSet;
 use witan_rpc::MembershipView;
@@ -53,8 +54,7 @@ async fn show(group: GroupId, context: &Context) -> Result<(), CliError> {
         Some([]) => "no validator".to_owned(),
         Some(names) => format!("only {}", names.join(", ")),
     };
-    let text =
-        || format!("Under primary-backup, shard {group} recruits {allowed} in place of a failed member.");
-    context.output.result(&json!({ "group": group, "spares": spares }), text);
+    let text = format!("Under primary-backup, shard {group} recruits {allowed} in place of a failed member.");
+    context.output.result(&json!({ "group": group, "spares": spares }), || lines([text]));
     Ok(())
 }

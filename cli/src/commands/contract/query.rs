@@ -51,7 +51,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         return Err(CliError::Exit(1));
     }
     let output = view.output.as_deref().unwrap_or_default();
-    let mut shown = text::show(output, args.hex);
+    let mut shown = text::whole(output, args.hex);
     if !args.returns.is_empty() {
         let value = values::decode(&args.returns, output);
         let value = value.map_err(|why| CliError::failed(format!("the output {why}")))?;
@@ -63,6 +63,6 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     if !context.output.is_json() {
         context.output.note(&format!("used {} fuel, {}", view.fuel_used.unwrap_or(0), place(&view.at)));
     }
-    context.output.result(&document, || shown);
+    context.output.value(&document, shown);
     Ok(())
 }

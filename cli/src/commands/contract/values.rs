@@ -84,7 +84,7 @@ pub(super) fn decode(types: &[Type], bytes: &[u8]) -> Result<Value, String> {
 pub(super) fn show(value: &Value) -> String {
     match value {
         Value::Array(values) => values.iter().map(show).collect::<Vec<_>>().join(", "),
-        Value::String(string) => text::escape_controls(string),
+        Value::String(string) => witan_input::text::escape(string),
         other => other.to_string(),
     }
 }

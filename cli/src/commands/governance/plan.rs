@@ -3,6 +3,7 @@
 use crate::commands::nodes::Node;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::lines;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use witan_ledger::configuration::Roster;
@@ -107,17 +108,19 @@ impl Plan {
     }
 
     fn describe(&self) -> String {
-        let mut text = format!("Plan: {}\n", self.summary);
+        let mut text = vec![format!("Plan: {}", self.summary)];
         let alike =
             |one: &GroupChange, next: &GroupChange| (&one.before, &one.after) == (&next.before, &next.after);
         for changes in self.groups.chunk_by(alike) {
             let Some(GroupChange { before, after, .. }) = changes.first() else { continue };
             let ids: Vec<String> = changes.iter().map(|change| change.group.to_string()).collect();
             let noun = if ids.len() == 1 { "group" } else { "groups" };
-            text += &format!("  {noun} {}\n    now   {before}\n    then  {after}\n", ids.join(", "));
+            text.push(format!("  {noun} {}", ids.join(", ")));
+            text.extend([format!("    now   {before}"), format!("    then  {after}")]);
         }
-        self.notes.iter().for_each(|note| text += &format!("  {note}\n"));
-        text + &format!("  Change {}; approvals required: {}.", self.hash, self.required_approvals)
+        text.extend(self.notes.iter().map(|note| format!("  {note}")));
+        text.push(format!("  Change {}; approvals required: {}.", self.hash, self.required_approvals));
+        lines(text)
     }
 }
 

@@ -60,11 +60,7 @@ impl Screen {
 
     /// Prints a line on standard error, above the bar if there is one.
     pub(super) fn say(&self, text: &str) {
-        if self.bar.is_hidden() {
-            self.output.note(text);
-        } else {
-            self.bar.println(text);
-        }
+        self.bar.suspend(|| self.output.note(text));
     }
 
     /// Hides the bar while `action` runs, which may ask for a password.
@@ -128,11 +124,7 @@ impl Listener for Screen {
     }
 
     fn rejected(&mut self, line: u64, reason: &str, detail: &str) {
-        // A detail may quote the file, whose control characters must not reach a terminal.
-        self.say(&format!(
-            "line {line} rejected: {reason}: {}",
-            detail.replace(char::is_control, "\u{fffd}")
-        ));
+        self.say(&format!("line {line} rejected: {reason}: {detail}"));
         if self.rejections.len() < MAX_LISTED_REJECTIONS {
             self.rejections.push(json!({"line": line, "reason": reason, "detail": detail}));
         }

@@ -6,7 +6,7 @@ use crate::commands::nodes::{Node, Nodes};
 use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::Table;
+use crate::output::{self, Table};
 use futures::future::join_all;
 use std::time::{Duration, Instant};
 use witan_ledger::{SLOTS, SlotMap};
@@ -224,7 +224,7 @@ fn progress(item: &MoveView) -> String {
 
 fn describe_shard(ShardChange { group, stage, obstacle }: &ShardChange) -> String {
     let obstacle = obstacle.as_ref().map(|obstacle| format!(", and stuck. {obstacle}")).unwrap_or_default();
-    format!("shard {group} is {}{obstacle}", format!("{stage:?}").to_lowercase())
+    output::lines([format!("shard {group} is {}{obstacle}", format!("{stage:?}").to_lowercase())])
 }
 
 pub(super) async fn list(context: &Context) -> Result<(), CliError> {

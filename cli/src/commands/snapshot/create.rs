@@ -42,10 +42,10 @@ pub(super) fn run(home: &Home, out: Option<&Path>, output: Output) -> Result<(),
 fn to_stdout(home: &Home, output: Output) -> Result<(), CliError> {
     let stdout = io::stdout().as_fd().try_clone_to_owned().map(File::from);
     match to_stream(home, stdout, Path::new(STDOUT), output) {
-        Ok(report) if output.is_json() => output.note(&json!(report).to_string()),
-        Ok(report) => output.note(&describe(&report, Path::new(STDOUT))),
+        Ok(report) if output.is_json() => output.note_json(&json!(report)),
+        Ok(report) => output.note_lines(&describe(&report, Path::new(STDOUT))),
         Err(error) if output.is_json() => {
-            output.note(&json!({ "error": error.to_string() }).to_string());
+            output.note_json(&json!({ "error": error.to_string() }));
             return Err(CliError::Exit(error.exit_code()));
         }
         Err(error) => return Err(error),

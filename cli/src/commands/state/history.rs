@@ -28,7 +28,7 @@ pub(super) async fn show(
     warn_if_out_of_touch(page.out_of_touch, context);
     let mut table = Table::new(["BLOCK", "TIME", "VALUE"]);
     for item in &page.items {
-        let value = item.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
+        let value = item.value.as_ref().map_or("(deleted)".to_owned(), |value| text::whole_value(value, hex));
         table.row([item.height.to_string(), item.time_ms.to_string(), shorten(&value)]);
     }
     if !context.output.is_json() {

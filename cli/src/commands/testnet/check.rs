@@ -7,7 +7,7 @@ use super::nodes::{self, Whole};
 use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::{Output, Shade};
+use crate::output::{Output, Shade, indented, lines};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_testnet::check::{self, CheckReport, Finding, Node, Options, Outcome, Subject, Verdict};
@@ -97,7 +97,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 fn shown(finding: &Finding, output: Output) -> String {
-    let text = finding.to_string();
+    let text = indented(&finding.to_string());
     let shade = match finding.verdict {
         Verdict::Kept => Shade::Green,
         Verdict::Broken => Shade::Red,
@@ -110,7 +110,8 @@ fn shown(finding: &Finding, output: Output) -> String {
 /// Who was not asked, and what all of it comes to.
 fn summary(report: &CheckReport, output: Output) -> String {
     let silent = report.nodes.iter().filter_map(|node| Some((&node.name, node.not_asked.as_ref()?)));
-    let mut text: String = silent.map(|(name, why)| format!("{name} was not queried: {why}\n")).collect();
+    let mut text: String =
+        silent.map(|(name, why)| lines([format!("{name} was not queried: {why}")]) + "\n").collect();
     let shade = if report.outcome == Outcome::Kept { Shade::Green } else { Shade::Red };
     text.push_str(&output.shade(shade, report.outcome));
     text

@@ -125,7 +125,7 @@ async fn break_it(
         return Ok(());
     }
     absent::settle(stage, Some(fault), context.output).await?;
-    context.output.note(&expectation(fault, &theory));
+    context.output.note_lines(&expectation(fault, &theory));
     if let Some(lasts) = lasts {
         let before: Vec<u64> = stage.staged().iter().map(|staged| staged.id).collect();
         let interrupted = interrupted()?;

@@ -18,7 +18,7 @@ pub(super) async fn line(network: &Network, context: &Context) {
             // Other commands restart nodes. Without the file, the last description still serves.
             network.refresh().ok();
             let text = pace.look(&network).await;
-            context.output.text_without_end(&format!("\r\x1b[2K{text}"));
+            context.output.line_over(&text);
         }
         tokio::time::sleep(INTERVAL).await;
     }

@@ -101,7 +101,7 @@ async fn supervise(
         () = &mut end => {}
     }
     if !(args.temporary && context.output.is_json()) {
-        context.output.note("\nstopping all nodes");
+        context.output.note_lines("\nstopping all nodes");
     }
     stage::forget(network)?;
     Ok(network.down().await?)
@@ -153,7 +153,7 @@ fn announce(
         fields.insert("dir".into(), context.dir().to_string_lossy().into());
     }
     let status = command(network.folder(), "testnet status");
-    context.output.line(&document, || {
+    context.output.has_reader_of_lines(&document, || {
         let deleted = format!("The network is deleted at exit. Reach it as in `{status}`.");
         format!("{}\n{deleted}{}", banner(), next_steps())
     });

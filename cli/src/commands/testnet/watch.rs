@@ -65,7 +65,7 @@ async fn print(mut network: Network, context: &Context) -> Result<(), CliError> 
             if context.output.is_json() { observer.look(&network).await } else { look::Look::default() };
         let document = serde_json::to_value(&look).map_err(CliError::failed)?;
         let text = || report::status(&reports, network.description(), context.output);
-        if !context.output.has_reader(&document, text) {
+        if !context.output.has_reader_of_lines(&document, text) {
             return Ok(());
         }
     }

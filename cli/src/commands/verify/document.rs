@@ -10,13 +10,19 @@ mod state;
 
 pub(super) use epoch::{checkpoint, learn};
 
+use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use witan_input::Document;
+use witan_input::json::check_tokens;
+use witan_input::text::excerpt;
 use witan_light::{Value as StoredValue, VerifiedBlock, Verifier};
 use witan_rpc::{
     AnyJson, EPOCH_PROOF_FORMAT, OUTCOME_PROOF_FORMAT, PROOF_FORMAT, ProofView, SLOT_PROOF_FORMAT, ValueView,
 };
 use witan_types::{Epoch, GroupId, Height, Wire};
+
+/// The most JSON tokens in a document. A block of the smallest ops has the most: 20 for every 6 bytes of its payload.
+const MAX_TOKENS: usize = 4 * witan_types::block::MAX_PAYLOAD_BYTES;
 
 /// What was proved.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,12 +61,14 @@ impl Proved {
 
 /// Reads a document; what a JSON-RPC answer carries may be given with its envelope.
 fn read(text: &str) -> Result<Map<String, Value>, String> {
+    check_tokens(text, MAX_TOKENS).map_err(|flaw| flaw.message)?;
     let AnyJson(json) = Document::from_text("", text).json().map_err(|error| error.details())?;
-    let Value::Object(document) = json else {
+    let Value::Object(mut document) = json else {
         return Err("expected a JSON object".into());
     };
-    Ok(match document.get("result") {
-        Some(Value::Object(result)) if document.contains_key("jsonrpc") => result.clone(),
+    let has_envelope = document.contains_key("jsonrpc");
+    Ok(match document.get_mut("result") {
+        Some(Value::Object(result)) if has_envelope => std::mem::take(result),
         _ => document,
     })
 }
@@ -119,8 +127,8 @@ fn verify_by_kind(document: &Map<String, Value>, verifier: &mut Verifier) -> Res
 }
 
 fn proof_of(document: &Map<String, Value>) -> Result<ProofView, String> {
-    let proof = document.get("proof").cloned().unwrap_or_default();
-    let proof: ProofView = serde_json::from_value(proof).map_err(|error| format!("proof: {error}"))?;
+    let proof = document.get("proof").unwrap_or(&Value::Null);
+    let proof = ProofView::deserialize(proof).map_err(|error| format!("proof: {error}"))?;
     let encoding = proof.encoding.name();
     match document.get("encoding") {
         Some(shown) if shown != encoding => {
@@ -167,7 +175,9 @@ fn compare(shown: &Map<String, Value>, proved: &Map<String, Value>, apart: &[&st
                     cut(expected)
                 ));
             }
-            None => return Err(format!("the document shows {name}, which the proof does not cover")),
+            None => {
+                return Err(format!("the document shows {}, which the proof does not cover", excerpt(name)));
+            }
         }
     }
     Ok(())

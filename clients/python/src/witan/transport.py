@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 import aiohttp
 
 from .errors import Code, MalformedError, RpcError, TransportError
+from .json_tokens import has_too_many_tokens
 from .parsing import optional, required
 
 MAX_RESPONSE_BYTES = 64 * 1024 * 1024
@@ -150,7 +151,7 @@ class Node:
             body += chunk
             if len(body) > MAX_RESPONSE_BYTES:
                 raise MalformedError(f"{self.url}: the response exceeds {MAX_RESPONSE_BYTES} bytes")
-        document = _json_object(body)
+        document = _json_object(body, self.url)
         if "jsonrpc" not in document:
             raise self._refusal(response.status, document.get("error"))
         return document
@@ -177,7 +178,7 @@ class Stream:
         while True:
             frame = await self.node.guard(self._socket.receive(), PING_INTERVAL_S)
             if frame.type is aiohttp.WSMsgType.TEXT:
-                return _json_object(frame.data)
+                return _json_object(frame.data, self.node.url)
             if frame.type is not aiohttp.WSMsgType.PING:
                 raise TransportError(f"{self.node.url}: the connection was lost")
             await self.node.guard(self._socket.pong(frame.data))
@@ -211,8 +212,14 @@ def _request(method: str, params: Mapping[str, Any]) -> str:
     return json.dumps({"jsonrpc": "2.0", "id": _ID, "method": method, "params": dict(params)}, allow_nan=False)
 
 
-def _json_object(text: str | bytearray) -> dict[str, Any]:
+def _json_object(body: str | bytearray, url: str) -> dict[str, Any]:
     """Returns an empty object for anything but a JSON object."""
+    try:
+        text = body if isinstance(body, str) else body.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        return {}
+    if has_too_many_tokens(text):
+        raise MalformedError(f"{url}: the response has too many JSON values")
     try:
         document = json.loads(text)
     except (ValueError, RecursionError):

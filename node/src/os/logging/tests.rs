@@ -60,6 +60,21 @@ fn a_worker_that_panics_ends_the_process() {
 }
 
 #[test]
+fn a_name_stays_on_its_line_of_the_log_for_people() {
+    if std::env::var_os(CHILD).is_some() {
+        let mut config = Config::default();
+        config.log.format = LogFormat::Human;
+        start(&config).unwrap();
+        let name = "v\n\x1b[2J";
+        tracing::warn!(%name, count = 1, "about {name}");
+        return flush();
+    }
+    let log = child("a_name_stays_on_its_line_of_the_log_for_people", "read").wait_with_output().unwrap();
+    let log = String::from_utf8(log.stderr).unwrap();
+    assert!(log.contains(r"about v\n\u{1b}[2J name=v\n\u{1b}[2J count=1"), "{log}");
+}
+
+#[test]
 fn a_failed_disk_ends_the_process() {
     let end = || exit_on_disk_failure(StorageError::Full { path: "ledger".into(), reason: "planted".into() });
     exits("a_failed_disk_ends_the_process", end, EXIT_DISK_FAILED, "\nerror: the disk of ledger is full");

@@ -53,7 +53,8 @@ impl Screen {
 
     /// Shows a frame in place of the last one.
     pub(super) fn show(frame: &[String]) {
-        let lines = frame.join("\x1b[K\r\n");
+        let lines: Vec<String> = frame.iter().map(|line| crate::output::screen_line(line)).collect();
+        let lines = lines.join("\x1b[K\r\n");
         write(&format!("{BEGIN}{lines}\x1b[K{END}"));
     }
 

@@ -2,6 +2,8 @@
 
 use super::{Proved, compare, object};
 use crate::commands::epoch_proofs::with_remedy;
+use serde::Deserialize as _;
+use serde::de::value::MapDeserializer;
 use serde_json::{Map, Value};
 use witan_light::{VerifiedBlock, Verifier};
 use witan_rpc::{BlockTransactions, BlockView, Encoding, SealView};
@@ -39,11 +41,9 @@ pub(super) fn verify(document: &Map<String, Value>, verifier: &Verifier) -> Resu
     };
     verify_seal(seal_document, verifier)?;
     let seal = read_seal(seal_document)?;
-    let mut block = document.clone();
-    block.remove("seal");
-    block.remove("encoding");
-    let block: BlockView =
-        serde_json::from_value(Value::Object(block)).map_err(|error| format!("block: {error}"))?;
+    let fields = document.iter().map(|(name, value)| (name.as_str(), value));
+    let fields = MapDeserializer::new(fields.filter(|(name, _)| !["seal", "encoding"].contains(name)));
+    let block = BlockView::deserialize(fields).map_err(|error| format!("block: {error}"))?;
     let sealed = SealedHeader { header: header_of(&block, verifier), seal };
     verifier.verify_header(&sealed).map_err(|error| with_remedy(&error))?;
 

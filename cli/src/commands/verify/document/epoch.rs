@@ -2,6 +2,7 @@
 
 use super::{Proved, compare, decode, describe_block, object, proof_of, read};
 use crate::commands::epoch_proofs::with_remedy;
+use serde::Deserialize;
 use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, EpochRecord, PortableEpoch};
 use witan_light::{Checkpoint, Retired, VerifiedBlock, VerifiedEpoch, Verifier};
@@ -23,8 +24,8 @@ pub(in super::super) fn checkpoint(text: &str) -> Result<Verifier, String> {
         |name: &str| document.get(name).and_then(Value::as_str).ok_or(format!("{name}: expected text"));
     let chain: ChainId = field("chain")?.parse().map_err(|error| format!("chain: {error}"))?;
     let hash: Hash = field("hash")?.parse().map_err(|error| format!("hash: {error}"))?;
-    let epoch = document.get("epoch").cloned().unwrap_or_default();
-    let epoch = serde_json::from_value(epoch).map_err(|error| format!("epoch: {error}"))?;
+    let epoch = document.get("epoch").unwrap_or(&Value::Null);
+    let epoch = Deserialize::deserialize(epoch).map_err(|error| format!("epoch: {error}"))?;
     let record = read_bytes(field("record")?, "record")?;
     let record = EpochRecord::decode(&record).map_err(|error| format!("record: {error}"))?;
     let checkpoint = Checkpoint { chain, epoch, hash };
@@ -40,7 +41,7 @@ fn retired(checkpoint: &Map<String, Value>) -> Result<Retired, String> {
         return Ok(Retired::Unlisted(field("at").map(height).transpose()?));
     };
     let list: Vec<RetiredEpochs> =
-        serde_json::from_value(list.clone()).map_err(|error| format!("retiredEpochs: {error}"))?;
+        Deserialize::deserialize(list).map_err(|error| format!("retiredEpochs: {error}"))?;
     if list.len() > MAX_GROUP_IDS {
         return Err(format!("retiredEpochs: expected at most {MAX_GROUP_IDS} items"));
     }
@@ -104,7 +105,7 @@ pub(super) fn verify_light(document: &Map<String, Value>, verifier: &mut Verifie
     let encoded = document.get("encoded").and_then(Value::as_str).ok_or("encoded: expected 0x hex")?;
     let encoded = read_bytes(encoded, "encoded")?;
     let sealed = SealedHeader::decode(&encoded).map_err(|error| format!("encoded: {error}"))?;
-    let steps: Vec<String> = serde_json::from_value(document.get("epochs").cloned().unwrap_or_default())
+    let steps: Vec<String> = Deserialize::deserialize(document.get("epochs").unwrap_or(&Value::Null))
         .map_err(|error| format!("epochs: {error}"))?;
     let mut taken = 0_usize;
     for (place, step) in steps.iter().enumerate() {

@@ -1,6 +1,7 @@
 //! Evidence of equivocation, as `witan chain evidence --json` prints it.
 
 use super::Proved;
+use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use witan_light::Verifier;
 use witan_node::equivocation;
@@ -12,8 +13,7 @@ pub(in super::super) fn items(
     document: &Map<String, Value>,
     verifier: &Verifier,
 ) -> Result<Vec<EvidenceView>, String> {
-    let page: EvidencePage =
-        serde_json::from_value(document.clone().into()).map_err(|error| error.to_string())?;
+    let page = EvidencePage::deserialize(document).map_err(|error| error.to_string())?;
     for (index, item) in page.items.iter().enumerate() {
         verify_item(item, verifier).map_err(|why| format!("items[{index}]: {why}"))?;
     }

@@ -309,3 +309,14 @@ fn a_seal_is_proved_alone_and_refused_with_a_changed_field() {
         judge(&with(&seal, "/encoded", json!(format!("{start}{flipped}")))).unwrap_err().contains("seal")
     );
 }
+
+#[test]
+fn the_tokens_of_the_densest_block_are_within_the_limit() {
+    let key = SecretKey::from_seed([1; 32]);
+    let ops = vec![Op::Get { key: Key::from("a") }; witan_types::transaction::MAX_OPS];
+    let (chain, signer) = (genesis().chain(), Account(key.public()));
+    let signed = Transaction { chain, signer, salt: 0, expires_at_ms: 0, checks: Vec::new(), ops }.sign(&key);
+    let in_a_block = witan_types::block::MAX_PAYLOAD_BYTES / signed.size();
+    let text = serde_json::to_string(&BlockTransactions::full([signed])).unwrap();
+    assert_eq!(check_tokens(&text, MAX_TOKENS / in_a_block), Ok(()));
+}
