@@ -35,7 +35,7 @@ pub use writer::{WriteError, Writer};
 
 use crate::any_json::AnyJson;
 use crate::encoding::{Encoding, write_hex};
-use crate::error::{ErrorView, RpcError};
+use crate::error::{ErrorView, Rejection, RpcError};
 use crate::method::Method;
 use crate::methods::{
     ClearFaults, Discover, Explain, GetAccount, GetBlock, GetConfiguration, GetConsensus, GetEpoch,
@@ -57,24 +57,25 @@ use crate::view::{
 use std::sync::Arc;
 use std::time::Duration;
 use transport::{Connector, Http};
-use witan_types::{Account, Epoch, GroupId, Height, SignedTransaction, Transaction, TxId};
+use witan_input::text::excerpt;
+use witan_types::{Account, Epoch, GroupId, Height, Scheme, SignedTransaction, Transaction, TxId};
 
 /// How long a request may take, by default: longer than any wait a submission may ask for.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_millis(crate::methods::MAX_WAIT_MS + 10_000);
 /// The most bytes of a request or a response.
 const MAX_BYTES: u32 = 64 * 1024 * 1024;
 
-/// Why a call has no result.
+/// Why a call has no result. Its message is one line, in which the node's text is escaped and clipped.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ClientError {
     /// The node answered with one of its errors.
-    #[error("{0}")]
+    #[error("{}", excerpt(.0))]
     Rpc(RpcError),
     /// The node answered with another error: an unknown method, too large a request, ...
-    #[error("{} (code {})", .0.message, .0.code)]
+    #[error("{} (code {})", excerpt(&.0.message), .0.code)]
     Other(ErrorView),
     /// There was no answer.
-    #[error("no response from {url}: {why}")]
+    #[error("no response from {url}: {}", excerpt(.why))]
     Transport {
         /// Which node.
         url: String,
@@ -82,7 +83,7 @@ pub enum ClientError {
         why: String,
     },
     /// The answer is not what the method answers: another version of the node, or no Witan node at all.
-    #[error("can't decode the response to {method}: {why}")]
+    #[error("can't decode the response to {method}: {}", excerpt(.why))]
     Answer {
         /// Which method.
         method: &'static str,
@@ -352,10 +353,14 @@ impl Client {
         self.call(&ListTransactions { account, group, limit: Some(limit), cursor }).await
     }
 
-    /// `tx_simulate` of a signed transaction.
+    /// `tx_simulate` of a signed transaction. The signature is verified here and never sent, because whoever has it can
+    /// submit the transaction.
     pub async fn simulate(&self, tx: &SignedTransaction) -> Answer<SimulationView> {
-        let tx = Some(TxInput::Bytes(witan_types::Wire::encode(tx)));
-        self.call(&SimulateTransaction { tx, unsigned: None, encoding: None }).await
+        if !tx.verify(Scheme::Ed25519) {
+            let detail = "the signature does not match the signer and the transaction";
+            return Err(ClientError::Rpc(RpcError::rejected(Rejection::BadSignature, detail)));
+        }
+        self.simulate_unsigned(&tx.transaction).await
     }
 
     /// `tx_simulate` of one without a signature.

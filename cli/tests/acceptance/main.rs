@@ -78,4 +78,5 @@ mod subscriptions;
 mod three_phase;
 mod tokens;
 mod traffic;
+mod untrusted;
 mod wait;

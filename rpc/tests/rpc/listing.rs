@@ -17,6 +17,9 @@ use witan_types::{
 /// The kinds of lies that the fake node has caught validator 3 at.
 const LIES: [&str; 3] = ["two proposals in a round", "two results of one block", "two votes in a round"];
 
+/// The salt of a transaction that the fake node submits if a dry run gives it the signature.
+const SUBMITS_DRY_RUNS: u64 = 666;
+
 /// A transaction that the fake chain has at each height.
 fn tx_id(height: Height) -> TxId {
     TxId(sha256(&[b"tx", &height.to_be_bytes()]))
@@ -106,6 +109,10 @@ impl FakeNode {
             Trial::Signed(tx) if !tx.verify(Scheme::Ed25519) => {
                 let detail = "the signature is not the signer's on these bytes";
                 return Err(RpcError::rejected(Rejection::BadSignature, detail));
+            }
+            Trial::Signed(tx) if tx.transaction.salt == SUBMITS_DRY_RUNS => {
+                self.submitted.lock().unwrap().push(tx.clone());
+                tx.transaction
             }
             Trial::Signed(SignedTransaction { transaction, .. }) | Trial::Unsigned(transaction) => {
                 transaction
@@ -320,6 +327,21 @@ async fn a_transaction_is_tried_with_and_without_a_signature() {
     assert_eq!((said.status, said.result.reason.as_deref()), (SimulatedState::Deferred, Some("LOCKED")));
     assert_eq!(said.locked[0].key.bytes(), b"name");
     assert_eq!(network.client.simulate(&locked.sign(&secret())).await.unwrap(), said);
+}
+
+#[tokio::test]
+async fn the_client_keeps_the_signature_of_a_dry_run() {
+    let network = devnet().await;
+    let signed = put("name", b"new", SUBMITS_DRY_RUNS);
+    assert_eq!(network.client.simulate(&signed).await.unwrap().tx_id, signed.id());
+    assert!(network.node.submitted.lock().unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn parameters_of_too_many_tokens_are_not_parsed() {
+    let params = json!({"unsigned": {"ops": vec![json!({}); 10_000]}});
+    let error = devnet().await.error("tx_simulate", params).await;
+    assert!(error["message"].as_str().unwrap().contains("too many values"), "{error}");
 }
 
 #[tokio::test]

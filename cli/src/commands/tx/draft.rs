@@ -65,7 +65,7 @@ impl Draft {
         context: &Context,
     ) -> Result<(), CliError> {
         let signed = self.sign(options, context).await?;
-        let Draft { contact, change, key, expires, .. } = self;
+        let Draft { contact, change, expires, .. } = self;
         if options.dry_run {
             return dry_run::show(&contact, &signed, options.hex, summary, context).await;
         }
@@ -81,8 +81,7 @@ impl Draft {
             status.result.as_ref().is_some_and(|result| check::is_unnamed_failure(result, checks));
         let reported =
             report((status, checks), (standing, summary), &EpochProofs::default(), options, context);
-        if is_unnamed && let Some(failing) = dry_run::failing_check(&contact, &signed.transaction, &key).await
-        {
+        if is_unnamed && let Some(failing) = dry_run::failing_check(&contact, &signed.transaction).await {
             context.output.note(&format!("check that fails now: {}", check::show(failing, options.hex)));
         }
         reported

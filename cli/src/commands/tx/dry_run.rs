@@ -8,11 +8,13 @@ use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
+use witan_input::text::escape;
 use witan_rpc::transaction_json::unsigned_to_json;
 use witan_rpc::{SimulatedState, SimulationView, ValueView};
-use witan_types::{Check, Op, SecretKey, SignedTransaction, Transaction, Wire as _};
+use witan_types::{Check, Op, SignedTransaction, Transaction, Wire as _};
 
-/// Has the node try a transaction, and prints it with what would become of it.
+/// Has the node try a transaction, and prints it with what would become of it. The signature is only printed: with it, the
+/// node could execute the transaction.
 ///
 /// # Errors
 /// If it would not be applied.
@@ -23,7 +25,7 @@ pub(super) async fn show(
     summary: Summary<'_>,
     context: &Context,
 ) -> Result<(), CliError> {
-    let mut simulated = contact.ask(async |node| node.simulate(signed).await).await?;
+    let mut simulated = contact.ask(async |node| node.simulate_unsigned(&signed.transaction).await).await?;
     let mut said = describe(&simulated, hex);
     said.extend(super::check::describe_failure(&simulated.result, &signed.transaction.checks, hex));
     let (fields, lines) = summary(Some(&simulated.result));
@@ -51,15 +53,11 @@ pub(super) async fn show(
 }
 
 /// Simulates a transaction's checks one by one, and returns the first that fails on the current state.
-pub(super) async fn failing_check<'a>(
-    contact: &Contact,
-    transaction: &'a Transaction,
-    key: &SecretKey,
-) -> Option<&'a Check> {
+pub(super) async fn failing_check<'a>(contact: &Contact, transaction: &'a Transaction) -> Option<&'a Check> {
     for check in transaction.conditions() {
         let (checks, ops) = (vec![check.clone()], vec![Op::Get { key: check.key().into_owned() }]);
-        let probe = Transaction { checks, ops, ..*transaction }.sign(key);
-        let simulated = contact.ask(async |node| node.simulate(&probe).await).await.ok()?;
+        let probe = Transaction { checks, ops, ..*transaction };
+        let simulated = contact.ask(async |node| node.simulate_unsigned(&probe).await).await.ok()?;
         if simulated.result.reason.as_deref() == Some("CHECK_FAILED") {
             return Some(check);
         }
@@ -78,7 +76,7 @@ fn describe(simulated: &SimulationView, hex: bool) -> String {
     };
     let mut said = what.to_owned();
     if let Some(reason) = &simulated.result.reason {
-        said += &format!(": {reason}");
+        said += &format!(": {}", escape(reason));
     }
     let places: Vec<String> =
         simulated.at.iter().map(|at| format!("{} of group {}", at.height, at.group)).collect();
