@@ -3,6 +3,14 @@
 use crate::block::MAX_PAYLOAD_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The upper bound of the view and prepare timeouts, in milliseconds.
+const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
+/// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
+const BLOCKS_PER_TIMEOUT: u64 = 4;
+/// Clients use half of the lifetime, which then outlasts several failed leaders.
+const TIMEOUTS_PER_LIFETIME: u64 = 16;
 
 /// Parameters shared by all validators.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
@@ -48,6 +56,44 @@ impl Default for Parameters {
 }
 
 impl Parameters {
+    /// The defaults with this block time, and with timeouts that are long enough for it. Up to 250 ms, no other value
+    /// changes.
+    pub fn for_block_time(block_time_ms: u64) -> Parameters {
+        let usual = Parameters::default();
+        let base_timeout_ms =
+            block_time_ms.saturating_mul(BLOCKS_PER_TIMEOUT).clamp(usual.base_timeout_ms, LONGEST_TIMEOUT_MS);
+        let paced = Parameters { block_time_ms, base_timeout_ms, ..usual };
+        Parameters {
+            max_timeout_ms: usual.max_timeout_ms.max(base_timeout_ms),
+            max_tx_lifetime_ms: usual.max_tx_lifetime_ms.max(base_timeout_ms * TIMEOUTS_PER_LIFETIME),
+            prepare_timeout_ms: paced.scale_ms(usual.prepare_timeout_ms).min(LONGEST_TIMEOUT_MS),
+            read_timeout_ms: paced.scale_ms(usual.read_timeout_ms),
+            ..paced
+        }
+    }
+
+    /// Lengthens a wait for blocks, which suits the default parameters, in proportion to a longer base timeout. That
+    /// timeout never changes and bounds every later block time, so the parameters of genesis give the right result.
+    pub fn scale(&self, wait: Duration) -> Duration {
+        Duration::from_millis(self.scale_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)))
+    }
+
+    /// [`Parameters::scale`] in milliseconds.
+    pub fn scale_ms(&self, wait_ms: u64) -> u64 {
+        (wait_ms.saturating_mul(self.base_timeout_ms) / Parameters::default().base_timeout_ms).max(wait_ms)
+    }
+
+    /// The lifetime in milliseconds for a new transaction: `usual_ms` [scaled](Parameters::scale), and at most half of the
+    /// limit, which leaves room for a clock that is ahead of the network's.
+    pub fn lifetime_ms(&self, usual_ms: u64) -> u64 {
+        self.scale_ms(usual_ms).min(self.max_tx_lifetime_ms / 2)
+    }
+
+    /// [`Parameters::lifetime_ms`] for a duration.
+    pub fn lifetime(&self, usual: Duration) -> Duration {
+        self.scale(usual).min(Duration::from_millis(self.max_tx_lifetime_ms / 2))
+    }
+
     /// Judges them.
     ///
     /// # Errors
@@ -61,14 +107,17 @@ impl Parameters {
         let rules = [
             (self.base_timeout_ms >= 10, "baseTimeoutMs must be at least 10"),
             (self.max_timeout_ms >= self.base_timeout_ms, "maxTimeoutMs must be at least baseTimeoutMs"),
-            (self.max_timeout_ms <= 3_600_000, "maxTimeoutMs must be at most 3600000"),
+            (self.max_timeout_ms <= LONGEST_TIMEOUT_MS, "maxTimeoutMs must be at most 3600000"),
             (self.idle_interval_ms >= 100, "idleIntervalMs must be at least 100"),
             (
                 self.block_time_ms <= self.base_timeout_ms / 2,
                 "blockTimeMs must be at most half of baseTimeoutMs",
             ),
             (self.max_tx_lifetime_ms >= 1_000, "maxTxLifetimeMs must be at least 1000"),
-            ((10..=3_600_000).contains(&self.prepare_timeout_ms), "prepareTimeoutMs must be 10 to 3600000"),
+            (
+                (10..=LONGEST_TIMEOUT_MS).contains(&self.prepare_timeout_ms),
+                "prepareTimeoutMs must be 10 to 3600000",
+            ),
             (
                 (10..=self.prepare_timeout_ms).contains(&self.read_timeout_ms),
                 "readTimeoutMs must be 10 to prepareTimeoutMs",

@@ -13,6 +13,8 @@ const SILENCE_MS: u64 = 10_000;
 /// The time allowed for the first drain. Each further one gets twice as long, after a rest of twice that. Milliseconds.
 const FIRST_DRAIN_MS: u64 = 1_000;
 const MAX_DRAIN_DOUBLINGS: u32 = 4;
+/// The longest time for which a source defers new transactions in order to finish a move. Milliseconds.
+pub const MAX_DRAIN_MS: u64 = FIRST_DRAIN_MS << MAX_DRAIN_DOUBLINGS;
 
 /// How the source treats transactions on the moving slots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
