@@ -41,6 +41,11 @@ class PackageTest(unittest.TestCase):
             self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
             run("systemd-analyze", "security", "--offline=true", "--threshold=25", unit)
 
+    def test_the_units_restart_without_limit(self):
+        for name in ["witan.service", "witan-signer.service"]:
+            section, _, _ = (self.prefix / "lib/systemd/system" / name).read_text().partition("[Service]")
+            self.assertIn("StartLimitIntervalSec=0", section.splitlines())
+
     def test_the_packaged_binary_starts_a_local_network(self):
         witan, empty = self.prefix / "bin/witan", self.enterContext(tempfile.TemporaryDirectory())
         self.addCleanup(run, witan, "testnet", "down", cwd=empty)
