@@ -49,6 +49,7 @@ pub mod methods;
 pub mod openrpc;
 pub mod parameter;
 pub mod server;
+mod socket_path;
 pub mod subscription;
 pub mod subscriptions;
 pub mod text;
@@ -68,4 +69,5 @@ pub use parameter::{At, Order, Since, TransactionDetail, Wait};
 pub use server::{
     Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start, start_behind_proxies,
 };
+pub use socket_path::SocketPath;
 pub use view::*;

@@ -119,7 +119,7 @@ pub async fn start_admin(path: &Path, backend: Arc<dyn AdminBackend>) -> io::Res
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
-    let listener = UnixListener::bind(path)?;
+    let listener = UnixListener::bind(&crate::SocketPath::new(path)?)?;
     std::fs::set_permissions(path, Permissions::from_mode(MODE))?;
     tokio::spawn(accept(listener, Front { backend, transfers: Arc::default() }));
     Ok(())

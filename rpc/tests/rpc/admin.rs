@@ -203,3 +203,16 @@ async fn stalled_downloads_fail_and_never_keep_a_later_one_from_completing() {
     let blocks = Download::Blocks { group: witan_types::GroupId(1), first: 1, last: 1 };
     assert!(AdminDownload::start(&path, &blocks).await.unwrap_err().to_string().contains("they are pruned"));
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_socket_works_at_a_path_that_fits_no_socket_address() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("deep".repeat(50)).join("admin.sock");
+    std::fs::create_dir(path.parent().unwrap()).unwrap();
+    start_admin(&path, Arc::new(Notes::default())).await.unwrap();
+    assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+    let short = witan_rpc::SocketPath::new(&path).unwrap();
+    let bundle = witan_rpc::call_admin(short.as_ref(), "admin_debugBundle", json!({})).await;
+    assert_eq!(bundle.unwrap(), json!({"version": 1}));
+}
