@@ -185,8 +185,24 @@ impl Instance {
         &self.merge_limits
     }
 
+    /// Changes a family's options. After an error they may be in force all the same: RocksDB applies them before it
+    /// writes its options file, which fails on a full disk.
     pub(crate) fn set_options(&self, family: &str, options: &[(&str, &str)]) -> Result<(), StorageError> {
         self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
+    }
+
+    /// Runs `change` while RocksDB can create no file, and `then` once it can. Returns the options in force.
+    #[cfg(test)]
+    pub(crate) fn options_after_failed(&self, change: impl FnOnce(), then: impl FnOnce()) -> String {
+        let away = self.dir.with_extension("away");
+        fs::rename(&self.dir, &away).unwrap();
+        change();
+        fs::rename(&away, &self.dir).unwrap();
+        then();
+        self.db.set_options(&[("disable_auto_compactions", "false")]).unwrap();
+        let names = fs::read_dir(&self.dir).unwrap().map(|file| file.unwrap().file_name());
+        let newest = names.filter(|name| name.as_encoded_bytes().starts_with(b"OPTIONS-")).max();
+        fs::read_to_string(self.dir.join(newest.unwrap())).unwrap()
     }
 
     /// A numeric property of a family, or 0 if RocksDB has none.

@@ -28,6 +28,8 @@ struct Limit {
     frozen: Option<usize>,
     /// The number of runs that do not count toward a write stall.
     excused: usize,
+    /// Whether RocksDB reported a failure to set it, after which either this limit or the former one is in force.
+    is_uncertain: bool,
 }
 
 /// The limit in force for each family.
@@ -37,10 +39,11 @@ pub(crate) struct MergeLimits(Mutex<BTreeMap<&'static str, Limit>>);
 impl Limit {
     fn next(self, runs: &[u64], room: u64) -> Limit {
         if runs.iter().sum::<u64>() <= room {
-            return Limit { frozen: None, excused: if runs.len() > SETTLED_RUNS { self.excused } else { 0 } };
+            let excused = if runs.len() > SETTLED_RUNS { self.excused } else { 0 };
+            return Limit { frozen: None, excused, is_uncertain: false };
         }
         let frozen = runs.iter().skip_while(|bytes| **bytes <= MAX_RUN_BYTES.min(room / ROOM_SHARE)).count();
-        Limit { frozen: Some(frozen), excused: frozen }
+        Limit { frozen: Some(frozen), excused: frozen, is_uncertain: false }
     }
 
     fn options(self, shape: Shape, usual: options::Merging) -> [(&'static str, String); 5] {
@@ -93,6 +96,7 @@ pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
 /// Limits the merges that start from now on to `room` bytes.
 pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Result<(), StorageError> {
     let mut limits = instance.merge_limits().0.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut result = Ok(());
     for (name, shape, usual) in
         families.iter().filter_map(|(name, shape)| Some((*name, *shape, shape.merging()?)))
     {
@@ -107,11 +111,14 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
             Limit { excused: old.excused.max(inherited), ..*old }.next(&sorted_runs(&files, name), room);
         if new != *old {
             let options = new.options(shape, usual);
-            instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())))?;
-            *old = new;
+            let set =
+                instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())));
+            *old = Limit { is_uncertain: set.is_err(), ..new };
+            // On a full disk every call fails, and every family needs its limit.
+            result = result.and(set);
         }
     }
-    Ok(())
+    result
 }
 
 #[cfg(test)]

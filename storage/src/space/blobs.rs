@@ -56,9 +56,10 @@ impl LedgerDb {
                     ("blob_garbage_collection_age_cutoff", cutoff.as_str()),
                 ]
             };
-            self.instance.set_options(family, &collect("true"))?;
-            self.compact_family(family);
-            self.instance.set_options(family, &collect("false"))?;
+            let collected =
+                self.instance.set_options(family, &collect("true")).map(|()| self.compact_family(family));
+            // Even a failed call may have turned it on, and background merges would then rewrite blob files.
+            collected.and(self.instance.set_options(family, &collect("false")))?;
             files = self.blob_files(family)?;
             // The compaction failed, or shutdown cancelled it.
             if files.first().is_some_and(|file| file.number == oldest) {

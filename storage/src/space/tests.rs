@@ -97,3 +97,19 @@ fn the_historys_blob_files_count_for_the_group_with_the_large_values() {
     let (_, bytes) = db.usage().unwrap().kinds.into_iter().find(|(kind, _)| *kind == "history").unwrap();
     assert!(bytes[&GroupId(1)] >= 100 * VALUE && bytes[&GroupId(2)] < 20 * VALUE, "{bytes:?}");
 }
+
+#[test]
+fn blob_collection_is_off_after_it_was_turned_on_with_an_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = open(&dir);
+    for first in [0, 10] {
+        (1..=2).for_each(|group| write(&db, BLOCKS, group, first..first + 10));
+        db.compact_family(BLOCKS);
+    }
+    delete_blocks(&db, 20);
+    db.compact_family(BLOCKS);
+    let collect = || drop(db.collect_blobs(BLOCKS, &|| Ok(u64::MAX)).unwrap_err());
+    assert!(
+        !db.instance.options_after_failed(collect, || ()).contains("enable_blob_garbage_collection=true")
+    );
+}

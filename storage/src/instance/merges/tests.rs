@@ -60,14 +60,17 @@ fn runs_from_before_a_restart_stall_no_writes() {
     (0..40).for_each(|key| drop(add_run(&instance, key, 100)));
     instance.merge_limits().0.lock().unwrap().clear();
     limit(&instance, &FAMILIES, u64::MAX).unwrap();
-    assert_eq!(instance.merge_limits().0.lock().unwrap()[HISTORY], Limit { frozen: None, excused: 40 });
+    assert_eq!(
+        instance.merge_limits().0.lock().unwrap()[HISTORY],
+        Limit { frozen: None, excused: 40, is_uncertain: false }
+    );
 }
 
 #[test]
 fn frozen_runs_stall_no_writes_while_they_are_merged_later() {
     let limited = Limit::default().next(&[10; 100], 50);
     let lifted = limited.next(&[10; 100], 5_000);
-    assert_eq!(lifted, Limit { frozen: None, excused: 100 });
+    assert_eq!(lifted, Limit { frozen: None, excused: 100, is_uncertain: false });
     assert_eq!(lifted.next(&[1_000], 5_000), Limit::default());
 }
 
@@ -80,4 +83,22 @@ fn large_values_of_the_history_stay_out_of_tables_after_a_limit() {
     limit(&instance, &FAMILIES, u64::MAX).unwrap();
     instance.db().put_cf(instance.family(HISTORY), b"large", vec![0; RUN_BYTES]).unwrap();
     assert!(add_run(&instance, 1, 100).iter().sum::<u64>() < RUN_BYTES as u64);
+}
+
+#[test]
+fn limits_that_were_set_with_an_error_reach_every_family_and_are_lifted() {
+    let dir = tempfile::tempdir().unwrap();
+    let instance = open(&dir).instance;
+    let merged: Vec<_> = FAMILIES.iter().filter(|(_, shape)| shape.merging().is_some()).collect();
+    for (name, _) in &merged {
+        instance.db().put_cf(instance.family(name), [0; 32], [0; 32]).unwrap();
+        instance.db().flush_cf(instance.family(name)).unwrap();
+    }
+    let limited_after = |then: &dyn Fn()| {
+        let options =
+            instance.options_after_failed(|| drop(limit(&instance, &FAMILIES, 0).unwrap_err()), then);
+        options.matches(&format!("max_size_amplification_percent={UNREACHED_PERCENT}")).count()
+    };
+    assert_eq!(limited_after(&|| limit(&instance, &FAMILIES, u64::MAX).unwrap()), 0);
+    assert_eq!(limited_after(&|| ()), merged.len());
 }
