@@ -10,6 +10,7 @@ pub(crate) mod messages;
 pub(crate) mod records;
 pub(crate) mod rules;
 pub(crate) mod runs;
+pub(crate) mod shared_map;
 pub mod slots;
 pub(crate) mod transaction;
 pub mod value;

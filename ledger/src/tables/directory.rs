@@ -5,12 +5,15 @@ pub(crate) mod rebalancer;
 mod recoveries;
 pub(crate) mod registry;
 pub(crate) mod shards;
+#[cfg(test)]
+mod tests;
 pub(crate) mod transitions;
 pub(crate) mod views;
 
 use super::recovery::ImposedEpoch;
 use crate::model::configuration::{EpochRecord, FIRST_VERSION, Member, Roster, Terms};
 use crate::model::records::Record;
+use crate::model::shared_map::SharedMap;
 use crate::model::slots::{SlotMap, SlotSet};
 use crate::model::value::{Entry, Value};
 use crate::store::Store;
@@ -42,13 +45,13 @@ pub struct Directory {
     slots: SlotMap,
     first_slots: SlotMap,
     /// Every move since genesis, by ID.
-    moves: BTreeMap<u32, Arc<MoveRecord>>,
+    moves: SharedMap<u32, Arc<MoveRecord>>,
     active_moves: BTreeSet<u32>,
     map_version: u64,
     shards: BTreeMap<GroupId, Arc<ShardRecord>>,
     foundings: BTreeMap<GroupId, Founding>,
     rebalancer: Option<Rebalancer>,
-    views: BTreeMap<(GroupId, Epoch), Arc<ViewRecord>>,
+    views: SharedMap<(GroupId, Epoch), Arc<ViewRecord>>,
     spares: BTreeMap<GroupId, Spares>,
     /// The height of the root group's latest block that named a view.
     last_view_change: Height,
@@ -56,8 +59,22 @@ pub struct Directory {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct History {
-    epochs: BTreeMap<Epoch, Arc<GroupEntry>>,
+    epochs: SharedMap<Epoch, Arc<GroupEntry>>,
+    /// The epochs whose records state no end.
+    unclosed: BTreeSet<Epoch>,
     latest: GroupRecord,
+}
+
+impl History {
+    fn new(latest: GroupRecord) -> History {
+        History { epochs: SharedMap::default(), unclosed: BTreeSet::new(), latest }
+    }
+
+    fn insert(&mut self, record: EpochRecord) {
+        self.unclosed.remove(&record.epoch);
+        self.unclosed.extend(record.closed.is_none().then_some(record.epoch));
+        self.epochs.insert(record.epoch, Arc::new(GroupEntry::of(record)));
+    }
 }
 
 /// A validator's name and identities.
@@ -111,9 +128,10 @@ impl GroupEntry {
 impl Directory {
     /// The directory at genesis.
     pub fn first(genesis: &Genesis) -> Directory {
-        let history = |record: EpochRecord| History {
-            epochs: BTreeMap::from([(record.epoch, Arc::new(GroupEntry::of(record.clone())))]),
-            latest: GroupRecord::first(Terms::of_genesis(genesis, record)),
+        let history = |record: EpochRecord| {
+            let mut history = History::new(GroupRecord::first(Terms::of_genesis(genesis, record.clone())));
+            history.insert(record);
+            history
         };
         let records = genesis.groups.iter().filter_map(|group| EpochRecord::first(genesis, group.id));
         let (roster, slots) = (Roster::first(genesis), SlotMap::first(genesis));
@@ -125,13 +143,13 @@ impl Directory {
             recoveries: BTreeMap::new(),
             first_slots: slots.clone(),
             slots,
-            moves: BTreeMap::new(),
+            moves: SharedMap::default(),
             active_moves: BTreeSet::new(),
             map_version: FIRST_VERSION,
             shards: BTreeMap::new(),
             foundings: BTreeMap::new(),
             rebalancer: None,
-            views: BTreeMap::new(),
+            views: SharedMap::default(),
             spares: BTreeMap::new(),
             last_view_change: 0,
         }
@@ -173,14 +191,13 @@ impl Directory {
 
     /// The history of a group, which starts with `latest` if this is its first record.
     fn history(&mut self, group: GroupId, latest: impl FnOnce() -> GroupRecord) -> &mut History {
-        let start = || History { epochs: BTreeMap::new(), latest: latest() };
-        self.groups.entry(group).or_insert_with(start)
+        self.groups.entry(group).or_insert_with(|| History::new(latest()))
     }
 
     fn set_epoch(&mut self, record: EpochRecord) {
         let history = self.history(record.group, || GroupRecord::first(Terms::founding(record.clone())));
         let is_running = !history.latest.is_open;
-        history.epochs.insert(record.epoch, Arc::new(GroupEntry::of(record)));
+        history.insert(record);
         if is_running {
             self.derive_validators();
         }
@@ -250,7 +267,7 @@ impl Directory {
 
     /// The members of a group's latest epoch and, while that is in flight, of the one before it.
     fn running(&self, group: GroupId) -> impl Iterator<Item = Validator> {
-        self.groups.get(&group).into_iter().flat_map(|History { epochs, latest }| {
+        self.groups.get(&group).into_iter().flat_map(|History { epochs, latest, .. }| {
             let before = epochs.range(..latest.terms.epoch()).next_back().filter(|_| !latest.is_open);
             let before = before.into_iter().flat_map(|(_, entry)| &entry.record.members);
             latest.terms.record.members.iter().chain(before).map(Validator::from)

@@ -6,6 +6,7 @@ mod tests;
 
 use super::directory::moves::MAX_ACTIVE_MOVES;
 use crate::model::messages::moves::Move;
+use crate::model::shared_map::SharedMap;
 use crate::model::slots::SlotSet;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
@@ -33,14 +34,14 @@ impl Wire for Handoff {
 pub struct Tenure {
     group: GroupId,
     held: SlotSet,
-    handoffs: BTreeMap<u32, Arc<Handoff>>,
+    handoffs: SharedMap<u32, Arc<Handoff>>,
     timeline: Timeline,
     /// The gains, by source.
     gains: BTreeMap<GroupId, Timeline>,
 }
 
 /// Handoffs by height and move.
-type Timeline = BTreeMap<(Height, u32), Arc<Handoff>>;
+type Timeline = SharedMap<(Height, u32), Arc<Handoff>>;
 
 impl Tenure {
     pub(crate) fn new(group: GroupId, first: SlotSet) -> Tenure {

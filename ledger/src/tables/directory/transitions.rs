@@ -187,8 +187,11 @@ impl Directory {
         last: (Height, BlockId),
         records: &mut Records,
     ) {
-        let unclosed = self.epochs(group).filter(|record| record.epoch < epoch && record.closed.is_none());
-        for record in unclosed.cloned().collect::<Vec<_>>() {
+        let unclosed =
+            self.groups.get(&group).into_iter().flat_map(|history| history.unclosed.range(..epoch));
+        for record in
+            unclosed.filter_map(|it| Some(self.epoch(group, *it)?.record.clone())).collect::<Vec<_>>()
+        {
             self.put_epoch(EpochRecord { closed: Some(last), ..record }, records);
         }
     }
@@ -217,7 +220,9 @@ impl Directory {
             if let Some(record) = self.record(recovery.group).cloned() {
                 self.set_record(GroupRecord { enrolments: Vec::new(), ..record });
             }
-        } else if let Some(latest) = self.epochs(recovery.group).last().filter(|it| it.closed.is_none()) {
+        } else if let Some(latest) =
+            self.group(recovery.group).map(|it| &it.record).filter(|it| it.closed.is_none())
+        {
             // An earlier epoch that is still in flight may have ended by itself, so only the group can report its end.
             let closed = Some((recovery.height, recovery.block_id));
             self.put_epoch(EpochRecord { closed, ..latest.clone() }, records);
