@@ -22,6 +22,24 @@ pub fn slot_of(key: &Key) -> u16 {
     first_bits(&sha256(&[routing_part(key)]))
 }
 
+/// The slot of all keys from `start` to before `end`, if they must share one: they have a common prefix that includes their
+/// routing part, or there is only one.
+pub fn slot_of_range(start: &Key, end: Option<&Key>) -> Option<u16> {
+    let end = end?.0.as_slice();
+    let position =
+        |byte: u8, from: usize| Some(from + start.0.get(from..)?.iter().position(|it| *it == byte)?);
+    // Only its first slash shows whether a key that starts with `@` names an account.
+    let slash = if start.0.starts_with(b"@") { position(b'/', 0) } else { Some(0) };
+    let last = match start.owner() {
+        Some(account) if !account.is_empty() => slash,
+        _ => braced(&start.0).and_then(|_| Some(position(b'}', position(b'{', 0)?)?.max(slash?))),
+    };
+    // The prefix ends with `/` or `}`, so its successor differs only in that byte.
+    let after_prefix = last.and_then(|last| Some([start.0.get(..last)?, &[start.0.get(last)? + 1]].concat()));
+    let limit = after_prefix.unwrap_or_else(|| [start.0.as_slice(), &[0]].concat());
+    (end <= limit.as_slice()).then(|| slot_of(start))
+}
+
 /// The slots that a group owns from the start: the user groups of genesis share them evenly, in order, and the root group
 /// has none.
 pub fn first_slots(genesis: &Genesis, group: GroupId) -> Range<u16> {
@@ -208,7 +226,30 @@ mod tests {
         assert_eq!([0, 1, 2].map(ranges), [vec![], vec![(0, 0), (4000, 4095)], vec![(1, 3999)]]);
     }
 
+    #[test]
+    fn a_range_has_one_slot_if_its_prefix_includes_the_routing_part() {
+        let of = |start: &str, end: &str| slot_of_range(&start.into(), Some(&end.into()));
+        for (start, end) in [("{abc}/", "{abc}0"), ("x{abc}", "x{abc~"), ("@abc/", "@abc0"), ("abc", "abc\0")]
+        {
+            assert_eq!(of(start, end), Some(slot("abc")), "{start}");
+        }
+        for (start, end) in
+            [("{abc", "{abd"), ("{abc}", "{abd"), ("{}", "{~"), ("@{abc}", "@{abc~"), ("@/", "@0")]
+        {
+            assert_eq!(of(start, end), None, "{start}");
+        }
+        assert_eq!(slot_of_range(&"{abc}".into(), None), None);
+    }
+
     proptest! {
+        #[test]
+        fn no_key_of_a_range_lies_outside_its_slot(prefix in "[@/{}a]{0,6}", ends in ["[@/{}a0~]{0,3}", "[@/{}a0~]{0,3}", "[@/{}a0~]{0,3}"]) {
+            let mut keys = ends.map(|end| Key::from(format!("{prefix}{end}").as_str()));
+            keys.sort();
+            let [start, key, end] = &keys;
+            prop_assert!(key == end || slot_of_range(start, Some(end)).is_none_or(|slot| slot == slot_of(key)));
+        }
+
         #[test]
         fn every_key_has_a_slot_below_the_number_of_slots(bytes in prop::collection::vec(any::<u8>(), 1..64)) {
             let key = Key(bytes);

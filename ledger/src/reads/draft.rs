@@ -5,7 +5,7 @@ use super::{ShardState, Shards};
 use crate::execute::{Footprint, PartEvent, PreparedPart};
 use crate::model::faults::{Planted, PlantedFault};
 use crate::model::records::Record;
-use crate::model::slots::SLOTS;
+use crate::model::slots::{SLOTS, slot_of_range};
 use crate::store::BlockCommit;
 use crate::tables::locks::{HeldLock, Mode};
 use crate::tables::participant::ParticipantStage;
@@ -80,14 +80,14 @@ impl Draft {
         if shards.values().any(is_ahead) && !draft.planted.is(PlantedFault::ScansIgnoreCausality) {
             return Err(Obstacle::Lagging);
         }
-        let mut served = 0;
+        let only = slot_of_range(start, end);
+        let (wanted, mut served) = (only.map_or(0..SLOTS, |slot| slot..slot + 1), 0);
         for (group, shard) in shards.iter().filter(|(group, _)| **group != GroupId::ROOT) {
-            let slots = (0..SLOTS).filter(|slot| shard.state.ownership().owns_slot(*slot)).count();
-            served += slots;
-            draft.add_shard(*group, shard, slots > 0);
+            served += wanted.clone().filter(|slot| shard.state.ownership().owns_slot(*slot)).count();
+            draft.add_shard(*group, shard, shard.has_slots());
         }
         // Without a frozen source, consistent blocks give no slot two owners.
-        if served != usize::from(SLOTS) || shards.values().any(|it| it.has_frozen(None)) {
+        if served != wanted.len() || shards.values().any(|it| it.has_frozen(only)) {
             return Err(Obstacle::Unserved);
         }
         let range =

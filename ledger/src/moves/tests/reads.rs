@@ -162,6 +162,22 @@ fn a_frozen_slot_is_not_read_at_its_source() {
 }
 
 #[test]
+fn a_move_blocks_only_the_ranges_that_may_have_its_slots() {
+    let (mut network, [moving, _, resting]) = start(None);
+    let obstacle = |network: &Network, tag: &str| {
+        let [start, end] = ["/", "0"].map(|last| Key::from(format!("{{{tag}}}{last}").as_str()));
+        Draft::of_range(&start, Some(&end), &shards(network)).err()
+    };
+    network.move_all(1, 2);
+    network.until(|it| it.sender(1).is_some_and(|sender| sender.frozen_at().is_some()));
+    assert_eq!([&moving, &resting].map(|tag| obstacle(&network, tag)), [Some(Obstacle::Unserved), None]);
+    // The target accepts, and the slots have two owners until the source hears of it.
+    network.receive(2);
+    assert!([1, 2].iter().all(|id| network.ledger(*id).state().ownership().owns(&moving.as_str().into())));
+    assert_eq!([&moving, &resting].map(|tag| obstacle(&network, tag)), [Some(Obstacle::Unserved), None]);
+}
+
+#[test]
 fn a_freeze_after_the_cut_is_a_conflict() {
     holds_except_under(PlantedFault::ReadsFrozenSlots, |mutant| {
         let (mut network, [a, ..]) = start(mutant);

@@ -2,7 +2,7 @@
 
 mod views;
 
-use super::scan::{SCAN_BYTES, SCAN_STEPS, remainder, scan};
+use super::scan::{SCAN_BYTES, SCAN_STEPS, remainder, scan, slots_of};
 use crate::api::backend::cuts::{fresh_cut, unstalled};
 use crate::api::backend::ledgers::Ledgers;
 use crate::api::backend::strict::Fallback;
@@ -16,8 +16,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use views::Views;
+use witan_ledger::SlotSet;
 use witan_ledger::reads::Patches;
-use witan_ledger::{SLOTS, SlotSet};
 use witan_replica::host::{MAX_RANGES, NoCut, Subject};
 use witan_rpc::parameter::{At, Order};
 use witan_rpc::server::{CutNext, CutSlice, ScanRange};
@@ -121,8 +121,9 @@ impl Scanner {
         RpcError::NotReady { reason, detail: detail.into() }
     }
 
-    /// Opens the shards of a cursor that have slots. A client may have altered it.
-    fn sources(&self, heights: &[(GroupId, Height)]) -> Result<Vec<Source>, RpcError> {
+    /// Opens the shards of a cursor that have slots. A client may have altered it, so each `wanted` slot must have
+    /// exactly one holder. Other slots may be in the middle of a move.
+    fn sources(&self, heights: &[(GroupId, Height)], wanted: &SlotSet) -> Result<Vec<Source>, RpcError> {
         let (mut sources, mut covered, mut failure) = (Vec::new(), SlotSet::from_iter([]), None);
         for (group, height) in heights {
             // A shard without slots may have been pruned or retired meanwhile.
@@ -135,15 +136,16 @@ impl Scanner {
             };
             let at_genesis = || self.ledgers.directory().first_slots().slots_of(*group);
             let slots = self.ledgers.tenure(*group).map_or_else(at_genesis, |it| it.held_at(*height));
+            let has_slots = slots.iter().next().is_some();
+            let slots: SlotSet = slots.iter().filter(|slot| wanted.contains(*slot)).collect();
             if covered.overlaps(&slots) {
                 return Err(RpcError::CursorInvalid);
-            } else if slots.iter().next().is_some() {
+            } else if has_slots {
                 covered = covered.with(&slots, true);
                 sources.push(Source { at, slots, buffer: VecDeque::new(), unread: None });
             }
         }
-        let is_whole = covered.iter().count() == usize::from(SLOTS);
-        if is_whole { Ok(sources) } else { Err(failure.unwrap_or(RpcError::CursorInvalid)) }
+        if covered.includes(wanted) { Ok(sources) } else { Err(failure.unwrap_or(RpcError::CursorInvalid)) }
     }
 
     /// Returns a page's items, its first shard's block and the next key.
@@ -155,7 +157,7 @@ impl Scanner {
         (range, order): (&ScanRange, Order),
         limit: usize,
     ) -> Result<(Vec<ScanItem>, ReadPoint, Option<Vec<u8>>), RpcError> {
-        let mut sources = self.sources(heights)?;
+        let mut sources = self.sources(heights, &slots_of(range))?;
         let (share, mut budget) = (limit / sources.len() + READ_AHEAD, SCAN_STEPS);
         let mut refill = |source: &mut Source, range: &ScanRange| {
             let (store, mut steps) = (self.ledgers.store(source.at.group)?, 4 * share);

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use witan_ledger::configuration::FIRST_VERSION;
 use witan_ledger::moves::{Handoff, MoveRecord};
+use witan_ledger::slots::{SLOTS, slot_of_range};
 use witan_ledger::{Entry, SlotSet};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::{At, Order};
@@ -49,10 +50,11 @@ impl Reader {
         if group < FIRST_WITH_KEYS || !all.contains(&group) {
             return Err(RpcError::CursorInvalid);
         }
-        let directory = self.ledgers.directory();
+        let (directory, wanted) = (self.ledgers.directory(), slots_of(range));
         // A new scan would read such a shard from before its loss, and miss all later writes.
         let is_unannounced = |it: &MoveRecord| {
             it.map_version.is_none()
+                && it.plan.slots.overlaps(&wanted)
                 && self.ledgers.tenure(it.plan.source).is_some_and(|own| own.handoff(it.plan.id).is_some())
         };
         if is_new && at == At::Latest && directory.active_moves().any(is_unannounced) {
@@ -64,7 +66,7 @@ impl Reader {
         let mut steps = SCAN_STEPS;
         loop {
             let group = groups.next().ok_or(RpcError::CursorInvalid)?;
-            let (point, slots) = self.part_of_scan(group, version, at)?;
+            let (point, slots) = self.part_of_scan(group, (version, &wanted), at)?;
             let mut slice =
                 scan(self.ledgers.store(group)?, (&range, order, slots.as_ref()), limit, point, &mut steps);
             self.ledgers.require_retained(group, slice.at.height)?;
@@ -79,11 +81,11 @@ impl Reader {
     }
 
     /// The block at which to read a shard, and the slots to read unless they are all that it stores. A shard that has lost
-    /// slots since the map's `version` is read just before that.
+    /// `wanted` slots since the map's `version` is read just before that.
     fn part_of_scan(
         &self,
         group: GroupId,
-        version: u64,
+        (version, wanted): (u64, &SlotSet),
         at: At,
     ) -> Result<(ReadPoint, Option<SlotSet>), RpcError> {
         let (point, directory) = (self.ledgers.point(group, at)?, self.ledgers.directory());
@@ -94,10 +96,14 @@ impl Reader {
         if version > directory.map_version() {
             return Err(slot_moving());
         }
-        let owned = directory.slots_in(version, group);
+        let owned: SlotSet =
+            directory.slots_in(version, group).iter().filter(|slot| wanted.contains(*slot)).collect();
         let is_later_loss = |it: &&Handoff| {
             let since = directory.find_move(it.plan.id).and_then(|record| record.map_version);
-            it.plan.source == group && it.height <= point.height && since.is_none_or(|since| since > version)
+            it.plan.source == group
+                && it.plan.slots.overlaps(wanted)
+                && it.height <= point.height
+                && since.is_none_or(|since| since > version)
         };
         let lost_at = tenure.as_ref().and_then(|tenure| {
             // The current map reflects all finished moves.
@@ -118,6 +124,12 @@ impl Reader {
             _ => Err(self.ledgers.not_held(point, &owned, at)),
         }
     }
+}
+
+/// The slots in which a range may have keys.
+pub(super) fn slots_of(range: &ScanRange) -> SlotSet {
+    let only = slot_of_range(&Key(range.start.clone()), range.end.clone().map(Key).as_ref());
+    only.map_or(0..SLOTS, |slot| slot..slot + 1).collect()
 }
 
 /// The part of a range that is left when `next` is the next key.
