@@ -314,8 +314,8 @@ methods! {
         group "group": Option<GroupId>,
         /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// The nextCursor of the previous page. It pins the latest block of each group. Without `group`, it fails with
-        /// CURSOR_INVALID once the node hosts other groups, such as an added shard.
+        /// The nextCursor of the previous page. It pins the latest block of each group. Without `group`, it lists the
+        /// groups of the first page, even if shards have been added or drained since.
         cursor "cursor": Option<String>,
     } -> view::TransactionPage, "items (txId, status, reason, signer, group, height, index, timeMs, sealed, and with `account` its role: signer or recipient), nextCursor, and at: the latest block of each group that the list covers.",
         {"account": example::account().to_string(), "limit": 10}, costs 20;

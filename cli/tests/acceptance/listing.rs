@@ -292,3 +292,22 @@ async fn dry_runs_are_true(testnet: &mut Testnet) {
     let refused = client.simulate(&forged).await;
     assert!(matches!(refused, Err(ClientError::Rpc(RpcError::Rejected { .. }))), "{refused:?}");
 }
+
+#[tokio::test]
+async fn a_list_of_transactions_continues_after_shards_are_added_and_drained() {
+    let slot = Slot::take();
+    let (testnet, _) = Testnet::up(&slot, &["-n", "1", "--protocol", "latest"]).await;
+    for key in ["a", "b", "c"] {
+        testnet.put("n0", key, "1").await;
+    }
+    let client = testnet.client("n0");
+    for change in [&["shard", "add", "--json"][..], &["shard", "drain", "2", "--json"]] {
+        let ids = |items: &[ListedTransaction]| items.iter().map(|it| it.tx_id).collect::<Vec<_>>();
+        let all = client.transactions(None, None, 100, None).await.unwrap();
+        let first = client.transactions(None, None, 1, None).await.unwrap();
+        testnet.run(change).await.json();
+        let rest = client.transactions(None, None, 100, first.next_cursor).await.unwrap();
+        let paged = ids(&[first.items, rest.items].concat());
+        assert!(paged.ends_with(&ids(&all.items)), "{change:?}");
+    }
+}

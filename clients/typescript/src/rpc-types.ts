@@ -2619,8 +2619,8 @@ export interface Methods {
       /** The page size, at most 1000. Default: 100. */
       limit?: number;
       /**
-       * The nextCursor of the previous page. It pins the latest block of each group. Without `group`, it fails with
-       * CURSOR_INVALID once the node hosts other groups, such as an added shard.
+       * The nextCursor of the previous page. It pins the latest block of each group. Without `group`, it lists the
+       * groups of the first page, even if shards have been added or drained since.
        */
       cursor?: string;
     };

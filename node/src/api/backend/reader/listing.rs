@@ -36,7 +36,7 @@ fn gap_from(store: &LedgerStore, group: GroupId, from: ListPlace) -> Option<Orde
 
 impl Reader {
     /// Merges the groups' transactions by descending block time. Block time increases monotonically, so this preserves
-    /// each group's chain order.
+    /// each group's chain order. Later pages list the groups of the first, whichever have been added or retired since.
     pub(crate) fn list_transactions(
         &self,
         account: Option<Account>,
@@ -46,7 +46,7 @@ impl Reader {
     ) -> Result<TransactionSlice, RpcError> {
         let is_continued = from.is_some();
         let from = match from {
-            Some(from) if covers(&from, group, self.ledgers.stores.keys()) => from,
+            Some(from) if is_list_of(&from, group, self.ledgers.directory().next_group()) => from,
             Some(_) => return Err(RpcError::CursorInvalid),
             None => self.newest_of(group)?,
         };
@@ -54,7 +54,12 @@ impl Reader {
         let mut found = Vec::new();
         for place in &from {
             let ListFrom { group, newest, next } = *place;
-            at.push(self.ledgers.point(group, At::Height(newest))?);
+            match self.ledgers.point(group, At::Height(newest)) {
+                Ok(point) => at.push(point),
+                // A group that has nothing left to list may have been retired or pruned.
+                Err(_) if next.is_none() => {}
+                Err(error) => return Err(error),
+            }
             if let Some((height, place)) = next {
                 if height > newest {
                     return Err(RpcError::CursorInvalid);
@@ -248,12 +253,16 @@ fn evidence_view(directory: &Directory, evidence: StoredEvidence) -> EvidenceVie
     }
 }
 
-/// Whether a cursor names exactly the listed groups, in order: `group` if given, otherwise all hosted groups.
-fn covers<'a>(from: &[ListFrom], group: Option<GroupId>, hosted: impl Iterator<Item = &'a GroupId>) -> bool {
-    let named = from.iter().map(|place| place.group);
+/// Whether a cursor names `group` if given, and otherwise the root group and any shards below `next_group`, in order.
+fn is_list_of(from: &[ListFrom], group: Option<GroupId>, next_group: GroupId) -> bool {
+    let named = || from.iter().map(|place| place.group);
     match group {
-        Some(group) => named.eq([group]),
-        None => named.eq(hosted.copied()),
+        Some(group) => named().eq([group]),
+        None => {
+            named().next() == Some(GroupId::ROOT)
+                && named().is_sorted_by(|one, other| one < other)
+                && named().all(|group| group < next_group)
+        }
     }
 }
 

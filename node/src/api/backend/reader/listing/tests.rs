@@ -31,10 +31,10 @@ fn a_cursor_is_valid_only_for_the_listed_groups() {
     let places = |groups: &[u32]| -> Vec<ListFrom> {
         groups.iter().map(|group| ListFrom { group: GroupId(*group), newest: 9, next: None }).collect()
     };
-    let hosted = [0, 1, 2].map(GroupId);
-    let covers = |groups, group: Option<u32>| covers(&places(groups), group.map(GroupId), hosted.iter());
+    let covers = |groups, group: Option<u32>| is_list_of(&places(groups), group.map(GroupId), GroupId(3));
     assert!(covers(&[0, 1, 2], None) && covers(&[1], Some(1)));
-    for wrong in [&[][..], &[0, 1], &[0, 1, 1, 2], &[0, 2, 1], &[0, 1, 2, 3]] {
+    assert!(covers(&[0, 1], None), "shard 2 was added after the first page");
+    for wrong in [&[][..], &[1, 2], &[0, 1, 1, 2], &[0, 2, 1], &[0, 1, 2, 3]] {
         assert!(!covers(wrong, None), "{wrong:?}");
     }
     for wrong in [&[][..], &[2], &[1, 1], &[1, 2]] {
