@@ -216,6 +216,11 @@ pub struct FailureReport {
     pub suspects: Vec<NodeId>,
 }
 
+impl FailureReport {
+    /// The delay before a report that has had no effect is signed anew.
+    pub(crate) const AGAIN_AFTER: Duration = Duration::from_secs(2);
+}
+
 /// The result of submitting one transaction.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Admission {

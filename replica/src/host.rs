@@ -298,8 +298,8 @@ impl<R> Host<R> {
 
     /// Steps one replica. An event for a group that is not hosted is dropped.
     pub fn step(&mut self, now: Now, id: GroupId, mut event: Event) {
-        if matches!(event, Event::Message(..)) {
-            self.reports.on_message(now.tick);
+        if let Event::Message(source, message) = &event {
+            self.reports.on_message(now.tick, source.node(), message, &self.directory);
         }
         if let Event::Message(Source::Node(from), message) = &event
             && message.plain().is_some_and(|plain| self.on_poll_message(now, (*from, id), plain))
@@ -408,7 +408,7 @@ impl<R> Host<R> {
 
     /// Handles a peer's request, and returns whether a response was queued.
     pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, mut message: VerifiedMessage) -> bool {
-        self.reports.on_message(now.tick);
+        self.reports.on_message(now.tick, from, &message, &self.directory);
         if let Some(answer) = message.plain().and_then(|plain| self.answer_poll(now, from, plain)) {
             self.actions.push((message.group(), Action::Respond(responder, answer)));
             return true;

@@ -3,10 +3,10 @@
 use crate::faults::Mutant;
 use crate::membership::Membership;
 use crate::pool::Contenders;
-use std::time::Duration;
 use witan_consensus::marks::Mark;
 use witan_ledger::reads::ShardState;
 use witan_types::Height;
+use witan_types::genesis::Parameters;
 
 /// An opaque view of a replica for [`Host`](crate::host::Host).
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub struct Inspection<'a> {
     pub(crate) sealed: Height,
     /// Whether a block is certified or executed, but not sealed. A crash-fault group certifies nothing.
     pub(crate) is_sealing: bool,
-    pub(crate) base_timeout: Duration,
+    pub(crate) parameters: &'a Parameters,
     pub(crate) contenders: &'a Contenders,
     pub(crate) mutant: Mutant,
 }

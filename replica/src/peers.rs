@@ -20,7 +20,7 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(1000);
 const SILENCE: Duration = Duration::from_secs(4);
 /// The members of a large group send a heartbeat only in every this many intervals, and tolerate this much silence.
 pub(crate) const LARGE_GROUP_BEATS: u32 = 3;
-const LARGE_GROUP_SILENCE: Duration = Duration::from_secs(10);
+pub(crate) const LARGE_GROUP_SILENCE: Duration = Duration::from_secs(10);
 /// Peers that support this protocol version take part in vote collection, whichever version their network runs.
 pub(crate) const COLLECTION_PROTOCOL: u32 = 6;
 /// The most clock probes in one heartbeat interval. Under overload every peer seems late.

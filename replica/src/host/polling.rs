@@ -47,7 +47,9 @@ impl<R> Host<R> {
                 self.directory.shards().all(|it| is_hosted(it) || slots.ranges_of(it).next().is_none())
             }
         };
-        match if has_shards { self.reads.add(now.tick, id, subject) } else { Err(NoCut::NotHosted) } {
+        let replica = self.groups.values().find_map(|it| it.inspect()).filter(|_| has_shards);
+        match replica.map_or(Err(NoCut::NotHosted), |it| self.reads.add(now.tick, id, subject, it.parameters))
+        {
             Err(failure) => self.actions.push((GroupId::ROOT, Action::Read(id, Err(failure)))),
             Ok(()) if self.reads.is_collecting(now.tick) => {}
             Ok(()) => self.advance_reads(now),

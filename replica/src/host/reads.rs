@@ -17,6 +17,7 @@ use witan_consensus::marks::Mark;
 use witan_ledger::BlockCommit;
 use witan_ledger::execute::Footprint;
 use witan_ledger::reads::{Cut, Draft, Obstacle, ShardState, Shards};
+use witan_types::genesis::Parameters;
 use witan_types::{GroupId, Key, NodeId};
 
 /// The maximum number of reads in progress.
@@ -221,7 +222,13 @@ impl Reads {
     }
 
     /// Adds a read. It starts in the next [`Reads::advance`].
-    pub(super) fn add(&mut self, Tick(now): Tick, id: u64, subject: Subject) -> Result<(), NoCut> {
+    pub(super) fn add(
+        &mut self,
+        Tick(now): Tick,
+        id: u64,
+        subject: Subject,
+        parameters: &Parameters,
+    ) -> Result<(), NoCut> {
         let is_range = matches!(subject, Subject::Range { .. });
         let polled: usize = self.polls.values().map(|poll| poll.attempts.len()).sum();
         if self.waiting.len() + polled + self.completing.len() >= MAX_READS
@@ -230,7 +237,7 @@ impl Reads {
             return Err(NoCut::Busy);
         }
         let (deadline, gap_deadline) =
-            (now + if is_range { RANGE_TIMEOUT } else { POLL_TIMEOUT }, now + GAP_TIMEOUT);
+            (now + if is_range { parameters.scale(RANGE_TIMEOUT) } else { POLL_TIMEOUT }, now + GAP_TIMEOUT);
         self.waiting.push(Read { id, subject, deadline, attempts: 0, gap_deadline, failure: NoCut::Timeout });
         Ok(())
     }

@@ -21,7 +21,7 @@ use witan_types::{
 
 /// The delay before an enrolment that has not taken effect is signed anew.
 const ENROL_AGAIN: Duration = Duration::from_secs(3);
-/// The lifetime of an enrolment, unless half the network's limit is shorter.
+/// The lifetime of an enrolment under the default parameters.
 const ENROLMENT_LIFETIME_MS: u64 = 10_000;
 
 /// The state that decides when and how the next epoch starts.
@@ -228,7 +228,7 @@ pub(super) fn root_transaction<S: Store>(
         expires_at_ms: cx
             .clock_ms(now)
             .max(own_ms)
-            .saturating_add(lifetime_ms.min(cx.ledger.parameters().max_tx_lifetime_ms / 2)),
+            .saturating_add(cx.ledger.parameters().lifetime_ms(lifetime_ms)),
         checks: Vec::new(),
         ops: vec![Op::Approve { change: Change { version: 0, kind: ChangeKind::Action(action) } }],
     }

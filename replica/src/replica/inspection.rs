@@ -3,7 +3,6 @@
 use super::Replica;
 use crate::faults::PlantedFault;
 use crate::inspection::Inspection;
-use std::time::Duration;
 use witan_consensus::engine::Engine;
 use witan_consensus::marks;
 use witan_ledger::Store;
@@ -44,7 +43,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             is_open,
             sealed,
             is_sealing,
-            base_timeout: Duration::from_millis(cx.ledger.parameters().base_timeout_ms),
+            parameters: cx.ledger.parameters(),
             contenders,
             mutant: cx.mutant,
         })

@@ -11,8 +11,6 @@ use witan_consensus::engine::{Engine, Suspicion, Tick};
 use witan_ledger::Store;
 use witan_types::{Action, Epoch, Height};
 
-/// The delay before a report that has had no effect is signed anew.
-const REPORT_AGAIN: Duration = Duration::from_secs(2);
 /// The lifetime of a report. One that waited longer for the root group may no longer be true.
 const REPORT_LIFETIME_MS: u64 = 5_000;
 /// A member flaps if it loses its seat within this time of asking for it.
@@ -94,7 +92,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         };
         let (group, epoch, now) = (cx.members.instance().group, cx.members.instance().epoch, step.now.tick);
         let is_recent = |(of, last, at): (Epoch, u64, Tick)| {
-            (of, last) == (epoch, view) && now.0.saturating_sub(at.0) < REPORT_AGAIN
+            (of, last) == (epoch, view) && now.0.saturating_sub(at.0) < FailureReport::AGAIN_AFTER
         };
         // A paused member must not take over, and neither must one that has stopped listening.
         if self.views.reported.is_some_and(is_recent)
