@@ -214,3 +214,22 @@ fn key_in(testnet: &Testnet, group: GroupId) -> Key {
 fn put_in(testnet: &Testnet, group: GroupId) -> Op {
     Op::Put { key: key_in(testnet, group), value: b"both".to_vec() }
 }
+
+/// Block time stays ahead after the heal, and expires every new transaction, while idle blocks go on.
+#[tokio::test]
+async fn a_network_has_recovered_only_once_a_transaction_commits() {
+    let slot = Slot::take();
+    let (mut testnet, _) = Testnet::up(&slot, &["-n", "1", "--max-tx-lifetime", "20s"]).await;
+    for operator in ["0", "1"] {
+        testnet
+            .run(&["tx", "approve", "--set", "idleIntervalMs=200", "--from", operator, "--json"])
+            .await
+            .json();
+    }
+    let healed_ms = witan_testnet::unix_ms() + 2_000;
+    let said = fault(&mut testnet, "clock n0 --ahead 15s --for 2s").await;
+    assert!(said.stdout.contains("✓ recovered"), "{said:?}");
+    // A probe writes the time at which it was signed.
+    let signed_ms = testnet.text_at("n0", "probe/0").await.map(|text| text.parse::<u64>().unwrap());
+    assert!(signed_ms >= Some(healed_ms), "{signed_ms:?}");
+}

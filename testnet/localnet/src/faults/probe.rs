@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use witan_checks::{sign, unix_ms};
 use witan_ledger::{SLOTS, SlotMap};
-use witan_rpc::{Client, Wait};
+use witan_rpc::{Client, Rejection, RpcError, TransactionState, Wait};
 use witan_types::{ChainId, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction};
 
 /// The timeout for a node to accept a probe.
@@ -28,6 +28,22 @@ pub struct Probe {
     lifetime_ms: u64,
     keys: BTreeMap<GroupId, Key>,
     in_flight: JoinSet<()>,
+}
+
+/// Why a probe did not commit.
+#[derive(Debug)]
+pub(super) struct NoCommit {
+    pub(super) why: String,
+    /// Whether access rules exclude the probe, which says nothing about the network's health.
+    pub(super) is_excluded: bool,
+}
+
+impl NoCommit {
+    fn new(reason: Option<&str>, why: &dyn std::fmt::Display) -> NoCommit {
+        let rules = [Rejection::NotPermitted, Rejection::QuotaExceeded, Rejection::ForbiddenKey];
+        let mut exclusions = rules.iter().map(|it| it.name()).chain(["UNAUTHORIZED", "FORBIDDEN"]);
+        NoCommit { why: why.to_string(), is_excluded: exclusions.any(|name| Some(name) == reason) }
+    }
 }
 
 /// The shards according to the first running node that responds.
@@ -57,22 +73,52 @@ impl Probe {
     /// such account.
     pub fn of(network: &Network, genesis: &Genesis) -> Option<Probe> {
         let secret = network.description().accounts.first()?.secret.parse::<Hash>().ok()?;
-        Some(Probe {
-            signer: SecretKey::from_seed(secret.0),
+        Some(Probe::signed_by(SecretKey::from_seed(secret.0), genesis))
+    }
+
+    /// A put needs no balance, so any key can sign it unless the network restricts its signers.
+    pub(super) fn signed_by(signer: SecretKey, genesis: &Genesis) -> Probe {
+        Probe {
+            signer,
             chain: genesis.chain(),
-            lifetime_ms: LIFETIME_MS.min(genesis.parameters.max_tx_lifetime_ms / 2),
+            lifetime_ms: genesis.parameters.lifetime_ms(LIFETIME_MS),
             keys: keys_of(&SlotMap::first(genesis)),
             in_flight: JoinSet::new(),
-        })
+        }
     }
 
     /// Like [`Probe::of`], by the slot map of the first node that responds.
     pub async fn current(network: &Network, genesis: &Genesis) -> Option<Probe> {
-        let probe = Probe::of(network, genesis)?;
-        Some(match shards_of(network).await {
-            Some(shards) => Probe { keys: keys_of(&witan_checks::slot_map(&shards)), ..probe },
-            None => probe,
-        })
+        Some(Probe::of(network, genesis)?.with_current_slots(network).await)
+    }
+
+    pub(super) async fn with_current_slots(self, network: &Network) -> Probe {
+        match shards_of(network).await {
+            Some(shards) => Probe { keys: keys_of(&witan_checks::slot_map(&shards)), ..self },
+            None => self,
+        }
+    }
+
+    /// Submits a new transaction for a shard through one node, and waits until it commits. A shard without slots needs none.
+    pub(super) async fn commit(
+        &self,
+        network: &Network,
+        group: GroupId,
+        node: &str,
+        timeout: Duration,
+    ) -> Result<(), NoCommit> {
+        let Some(key) = self.keys.get(&group) else { return Ok(()) };
+        let node = network.node(node).map_err(|error| NoCommit::new(None, &error))?;
+        let client = network.client_at(&node.rpc, timeout + RESPONSE_TIMEOUT);
+        let client = client.map_err(|error| NoCommit::new(None, &error))?;
+        match client.submit(&self.put(key.clone()), Wait::Committed, timeout).await {
+            Ok(status) if status.status == TransactionState::Committed => Ok(()),
+            Ok(status) => {
+                let reason = status.result.as_ref().and_then(|result| result.reason.as_deref());
+                Err(NoCommit::new(reason, &reason.unwrap_or(status.status.name())))
+            }
+            Err(error) => Err(NoCommit::new(error.rpc().map(RpcError::reason), &error)),
+        }
     }
 
     /// Submits one transaction per shard to every running node, without waiting for responses.

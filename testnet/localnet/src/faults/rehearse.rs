@@ -1,10 +1,11 @@
 //! A fault rehearsal: predict a fault's effect, inject it, heal it and compare the result with the
 //! prediction.
 
-use super::probe::Probe;
+use super::probe::{NoCommit, Probe};
 use super::stage::{Stage, StageError};
 use super::watch::{Conflict, Heights, Watch, highest};
 use crate::local::command;
+use futures::future::{join_all, select_ok};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +14,8 @@ use tokio::time::{Instant, sleep};
 use witan_checks::faults::theory::{Forks, GroupTheory, Progress, Theory};
 use witan_checks::faults::{Fault, Span};
 use witan_checks::millis;
-use witan_types::{GroupId, Height};
+use witan_rpc::methods::MAX_WAIT_MS;
+use witan_types::{Genesis, GroupId, Height, SecretKey};
 
 /// The delay before progress is measured, since blocks in flight at the start of a fault may still
 /// commit.
@@ -26,6 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time allowed after healing for every node to catch up and commit. Timeouts that backed off
 /// must expire first.
 const RECOVERY: Duration = Duration::from_secs(90);
+/// The wait for one transaction. Another follows if there is time left.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum number of conflicts printed.
 const SHOWN: usize = 2;
@@ -50,7 +54,8 @@ pub struct GroupSeen {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Recovery {
-    /// Every node expected to recover did so within this time.
+    /// Within this time, every node expected to recover had a new block, and a new transaction committed in each of
+    /// their shards.
     After(Span),
     /// Some nodes did not recover in time.
     Never {
@@ -60,6 +65,18 @@ pub enum Recovery {
     /// Recovery was not checked: a chain forked, or the remaining faults prevent progress in every
     /// shard.
     NotJudged,
+    /// The nodes have new blocks, but no transaction committed in time.
+    NoCommit {
+        /// The first such shard.
+        group: GroupId,
+        /// The fate of its last transaction.
+        why: String,
+    },
+    /// The nodes have new blocks, but access rules exclude the transaction that would show a recovery.
+    Excluded {
+        /// The refusal.
+        why: String,
+    },
 }
 
 /// The overall result of a rehearsal.
@@ -112,16 +129,19 @@ pub async fn rehearse(
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Result<Verdict, StageError> {
     let theory = expects(stage, fault).await?;
-    let mut probe = Probe::current(stage.network(), &stage.network().genesis()?).await;
+    let genesis = stage.network().genesis()?;
+    let mut probe = Probe::current(stage.network(), &genesis).await;
     let mut watch = Watch::begin(stage.network()).await;
     let id = stage.begin(fault, Some(lasts)).await?;
     let begun = Instant::now();
-    let during = watch_while(stage, &mut watch, &mut probe, begun, lasts, notify).await;
+    let settled_at = genesis.parameters.scale(SETTLE_DELAY).min(lasts / 2);
+    let during = watch_while(stage, &mut watch, &mut probe, begun, (settled_at, lasts), notify).await;
     stage.end(id).await?;
     notify("healed");
     let (from, to) = during?;
-    let groups = observed_progress(&theory, &from, &to, lasts, probe.is_some());
-    let verdict = conclude(stage, watch, probe, (theory, groups), notify).await;
+    let is_conclusive = probe.is_some() && lasts >= genesis.parameters.scale(MIN_CONCLUSIVE);
+    let groups = observed_progress(&theory, &from, &to, is_conclusive);
+    let verdict = conclude(stage, watch, &genesis, (theory, groups), notify).await;
     Ok(Verdict { faults: vec![fault.clone()], lasted: Some(Span(lasts)), ..verdict })
 }
 
@@ -140,25 +160,25 @@ pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError>
 /// # Errors
 /// Fails if a fault cannot be healed.
 pub async fn heal(stage: &mut Stage, notify: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
-    let probe = Probe::current(stage.network(), &stage.network().genesis()?).await;
+    let genesis = stage.network().genesis()?;
     let faults = active(stage);
     let theory = Theory::of(&stage.setting(), &faults);
     let mut watch = Watch::begin(stage.network()).await;
     watch.look(stage.network()).await;
     stage.heal().await?;
     notify("healed");
-    Ok(Verdict { faults, ..conclude(stage, watch, probe, (theory, Vec::new()), notify).await })
+    Ok(Verdict { faults, ..conclude(stage, watch, &genesis, (theory, Vec::new()), notify).await })
 }
 
 /// Waits for recovery after a heal, and compares everything observed with the prediction.
 async fn conclude(
     stage: &Stage,
     mut watch: Watch,
-    mut probe: Option<Probe>,
+    genesis: &Genesis,
     (theory, groups): (Theory, Vec<GroupSeen>),
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Verdict {
-    let recovery = recover(stage, &mut watch, &mut probe, notify).await;
+    let recovery = recover(stage, &mut watch, genesis, notify).await;
     Verdict {
         faults: Vec::new(),
         outcome: outcome_of(&theory, &groups, watch.conflicts(), &recovery),
@@ -182,10 +202,9 @@ async fn watch_while(
     watch: &mut Watch,
     probe: &mut Option<Probe>,
     begun: Instant,
-    lasts: Duration,
+    (settled_at, lasts): (Duration, Duration),
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Result<(Heights, Heights), StageError> {
-    let settled_at = SETTLE_DELAY.min(lasts / 2);
     let (mut from, mut told) = (None, Vec::new());
     loop {
         if let Some(probe) = probe {
@@ -208,12 +227,12 @@ async fn watch_while(
     }
 }
 
-/// Waits until nodes commit beyond the highest block seen so far in each of their shards. Nodes
-/// that the remaining faults block are exempt.
+/// Waits until nodes commit beyond the highest block seen so far in each of their shards, and a new transaction
+/// commits in each. Nodes that the remaining faults block are exempt.
 async fn recover(
     stage: &Stage,
     watch: &mut Watch,
-    probe: &mut Option<Probe>,
+    genesis: &Genesis,
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Recovery {
     let left = active(stage);
@@ -221,12 +240,13 @@ async fn recover(
     if goals.is_empty() {
         return Recovery::NotJudged;
     }
-    let healed = Instant::now();
-    let mut late = Vec::new();
-    while healed.elapsed() < RECOVERY {
-        if let Some(probe) = probe {
-            probe.send(stage.network());
-        }
+    let (healed, limit) = (Instant::now(), genesis.parameters.scale(RECOVERY));
+    let timeout = genesis.parameters.scale(COMMIT_TIMEOUT).min(Duration::from_millis(MAX_WAIT_MS));
+    let throwaway = || Probe::signed_by(SecretKey::from_seed(rand::random()), genesis);
+    let probe = Probe::of(stage.network(), genesis).unwrap_or_else(throwaway);
+    let mut probe = probe.with_current_slots(stage.network()).await;
+    loop {
+        probe.send(stage.network());
         let heights = watch.look(stage.network()).await;
         // A fork is permanent, so waiting is pointless.
         if !watch.conflicts().is_empty() {
@@ -240,15 +260,46 @@ async fn recover(
                 heights.contains_key(&goal.group) || shards.iter().any(|it| it.group == goal.group)
             });
         }
-        late = goals.iter().filter(|goal| !goal.is_reached(&heights)).map(|goal| goal.node.clone()).collect();
-        if late.is_empty() {
-            return Recovery::After(Span(Duration::from_millis(millis(healed.elapsed()))));
+        let mut late: Vec<String> =
+            goals.iter().filter(|goal| !goal.is_reached(&heights)).map(|goal| goal.node.clone()).collect();
+        late.dedup();
+        let failure = match late.is_empty() {
+            false => Recovery::Never { late },
+            true => match commit_in_each_shard(stage, &probe, &goals, timeout).await {
+                Ok(()) => return Recovery::After(Span(Duration::from_millis(millis(healed.elapsed())))),
+                Err((_, NoCommit { why, is_excluded: true })) => return Recovery::Excluded { why },
+                Err((group, NoCommit { why, .. })) => Recovery::NoCommit { group, why },
+            },
+        };
+        if healed.elapsed() >= limit {
+            return failure;
         }
-        notify(&line(&heights, healed.elapsed(), RECOVERY));
+        notify(&line(&heights, healed.elapsed(), limit));
         sleep(POLL_INTERVAL).await;
     }
-    late.dedup();
-    Recovery::Never { late }
+}
+
+/// Commits a transaction in each shard of the goals. Blocks alone show no recovery, because they may all be empty.
+async fn commit_in_each_shard(
+    stage: &Stage,
+    probe: &Probe,
+    goals: &[Goal],
+    timeout: Duration,
+) -> Result<(), (GroupId, NoCommit)> {
+    let mut attempts: BTreeMap<GroupId, Vec<_>> = BTreeMap::new();
+    for Goal { group, node, .. } in goals {
+        attempts.entry(*group).or_default().push(Box::pin(probe.commit(
+            stage.network(),
+            *group,
+            node,
+            timeout,
+        )));
+    }
+    let groups: Vec<GroupId> = attempts.keys().copied().collect();
+    // One commit suffices, because a fault that is still active may affect any one node.
+    let results = join_all(attempts.into_values().map(select_ok).collect::<Vec<_>>()).await;
+    let failures = groups.into_iter().zip(results).filter_map(|(group, result)| Some((group, result.err()?)));
+    failures.min_by_key(|(_, failure)| failure.is_excluded).map_or(Ok(()), Err)
 }
 
 /// A height that a node must exceed in a group to count as recovered.
@@ -281,17 +332,9 @@ fn goals(theory: &Theory, highest: &BTreeMap<GroupId, Height>) -> Vec<Goal> {
     groups.flat_map(|group| group.together.iter().cloned().map(of_group(group))).collect()
 }
 
-fn observed_progress(
-    theory: &Theory,
-    from: &Heights,
-    to: &Heights,
-    lasts: Duration,
-    works: bool,
-) -> Vec<GroupSeen> {
+/// A lack of blocks `proves` a halt only if the fault lasted long enough and probes were sent.
+fn observed_progress(theory: &Theory, from: &Heights, to: &Heights, proves: bool) -> Vec<GroupSeen> {
     let with_keys = theory.groups.iter().filter(|group| group.group != GroupId::ROOT);
-    // A lack of blocks demonstrates a halt only if the fault lasted long enough and probes were
-    // sent.
-    let proves = lasts >= MIN_CONCLUSIVE && works;
     let look = |group: &GroupTheory| {
         let (from, to) = (highest(from, group.group), highest(to, group.group));
         let as_expected = match (group.progress, to > from) {
@@ -313,7 +356,7 @@ fn outcome_of(theory: &Theory, groups: &[GroupSeen], conflicts: &[Conflict], rec
         return Outcome::Safety;
     }
     let halted = groups.iter().any(|group| group.as_expected == Some(false));
-    if halted || matches!(recovery, Recovery::Never { .. }) {
+    if halted || matches!(recovery, Recovery::Never { .. } | Recovery::NoCommit { .. }) {
         return Outcome::Liveness;
     }
     if groups.iter().any(|group| group.as_expected.is_none()) {
@@ -363,8 +406,16 @@ impl fmt::Display for Verdict {
                     writeln!(f, "  ✓ recovered {} s after the heal", after.0.as_secs())?
                 }
                 Recovery::Never { late } => {
-                    let (late, limit) = (late.join(", "), RECOVERY.as_secs());
-                    writeln!(f, "  ✗ {late} did not recover within {limit} s of the heal")?;
+                    writeln!(f, "  ✗ {} did not recover in time after the heal", late.join(", "))?;
+                }
+                Recovery::NoCommit { group, why } => {
+                    writeln!(f, "  ✗ group {group} has new blocks, but commits no transaction: {why}")?;
+                }
+                Recovery::Excluded { why } => {
+                    writeln!(
+                        f,
+                        "  - recovery not checked: there are new blocks, but this command may not write: {why}"
+                    )?;
                 }
                 Recovery::NotJudged => {
                     writeln!(f, "  - recovery not checked: active faults halt every shard")?

@@ -38,7 +38,7 @@ fn outcome(
     conflicts: &[Conflict],
     recovered: bool,
 ) -> Outcome {
-    let groups = observed_progress(theory, &at(5), &at(if moved { 9 } else { 5 }), lasts, true);
+    let groups = observed_progress(theory, &at(5), &at(if moved { 9 } else { 5 }), lasts >= MIN_CONCLUSIVE);
     let never = Recovery::Never { late: vec!["n3".into()] };
     let after = Recovery::After(Span(Duration::from_secs(1)));
     let recovery = if !conflicts.is_empty() {
@@ -68,10 +68,16 @@ fn progress_must_match_the_prediction() {
         Outcome::TooShort,
         "that proves no halt"
     );
-    let idle = observed_progress(&two, &at(5), &at(5), LONG, false);
+    let idle = observed_progress(&two, &at(5), &at(5), false);
     assert_eq!(idle[0].as_expected, None, "an idle group proves no halt either");
     assert_eq!(outcome(&two, true, LONG, &[], true), Outcome::Liveness, "two of four are no quorum");
     assert_eq!(outcome(&one, true, LONG, &[], false), Outcome::Liveness, "it has to recover");
+}
+
+#[test]
+fn blocks_without_a_commit_are_no_recovery() {
+    let recovery = Recovery::NoCommit { group: GROUP, why: "expired".into() };
+    assert_eq!(outcome_of(&theory(EngineKind::Pbft, dead(1)), &[], &[], &recovery), Outcome::Liveness);
 }
 
 #[test]
