@@ -6,7 +6,7 @@ mod tests;
 pub use crate::model::configuration::{
     Configuration, EpochRecord, FIRST_VERSION, GroupPlan, MAX_WRITE_GRANTS, MAX_WRITE_RULES, Member, Meter,
     OpenBudget, ParametersRecord, Roster, SlotMapRecord, SlotRun, Terms, UnsoundEpoch, ValidatorRecord,
-    WriteRule, WriteRules,
+    WriteRule, WriteRules, check_validator_name,
 };
 pub use crate::tables::access::{MAX_SIGNERS, SignerRecord};
 pub use crate::tables::directory::transitions::GroupRecord;

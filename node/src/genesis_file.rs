@@ -12,6 +12,10 @@ pub const MAX_GENESIS_BYTES: u64 = 64 * 1024 * 1024;
 /// The warning for a genesis that is not permissioned.
 pub const OPEN_NETWORK: &str = "the network is not permissioned: anyone who reaches a node's P2P port can copy all \
     data and, unless signers are restricted, write, whatever RPC tokens are set";
+/// The warning for a genesis that declares a devnet.
+pub const DEVNET: &str = "the genesis declares a devnet: its first account may overwrite any key or contract by a forced \
+    write, and clients may inject faults";
+
 /// Unix times in seconds from 1973 on. As milliseconds they are before March 1973.
 const SECONDS: Range<u64> = 100_000_000..100_000_000_000;
 /// Unix times in microseconds from 1973 on. As milliseconds they are after the year 5000.

@@ -15,7 +15,7 @@ use crate::chaos::faults::Faults;
 use crate::chaos::injector::Injector;
 use crate::config::{Config, HostPort, Overrides, Switch};
 use crate::error::NodeError;
-use crate::genesis_file::OPEN_NETWORK;
+use crate::genesis_file::{DEVNET, OPEN_NETWORK};
 use crate::health::disk::DiskWatch;
 use crate::health::metrics::{self, accused};
 use crate::health::traces::{BlockObserver, Tracer};
@@ -165,6 +165,11 @@ fn log_exposure(config: &Config, genesis: &Genesis) {
         (true, _) => {}
         (false, true) => tracing::info!(%p2p, "{OPEN_NETWORK}"),
         (false, false) => tracing::warn!(%p2p, "{OPEN_NETWORK}; see docs/security.md"),
+    }
+    match (genesis.devnet, p2p.ip().is_loopback() && config.rpc.listen.ip().is_loopback()) {
+        (false, _) => {}
+        (true, true) => tracing::info!("{DEVNET}"),
+        (true, false) => tracing::warn!("{DEVNET}"),
     }
 }
 
@@ -526,8 +531,7 @@ impl Starting<'_> {
         Ok(NodeBackend::new(ledgers, handles))
     }
 
-    /// Starts the admin socket. The node works without it, so a failure, such as a path longer than about 100 bytes, is
-    /// only logged.
+    /// Starts the admin socket. The node works without it, so a failure is only logged.
     fn start_admin(
         &self,
         runtime: &Runtime,

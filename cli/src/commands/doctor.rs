@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use serde::Serialize;
 use witan_node::config::{Config, Overrides};
-use witan_node::genesis_file::GenesisFile;
+use witan_node::genesis_file::{DEVNET, GenesisFile};
 use witan_node::home::Home;
 use witan_node::keys::{self, Access};
 use witan_types::Genesis;
@@ -59,7 +59,7 @@ pub(crate) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let dry_run = startup::DryRun::new(home.clone(), config.clone()).await?;
     let findings = [
         ("configuration", judge(loaded.as_ref().map(|_| "valid".into()))),
-        ("genesis", judge(genesis.as_ref().map(|file| format!("chain {}", file.genesis.chain())))),
+        ("genesis", check_genesis(genesis.as_ref().map(|file| &file.genesis))),
         ("keys", check_keys(&home, &config, chain)),
         ("clock", machine::clock(chain, running.as_ref())),
         ("disk space", machine::disk_space(&home, &config, running.as_ref())),
@@ -99,6 +99,13 @@ fn describe(checks: &[Check]) -> String {
         }
     }
     table.to_string()
+}
+
+fn check_genesis(genesis: Result<&Genesis, impl ToString>) -> Finding {
+    match genesis {
+        Ok(genesis) if genesis.devnet => (Verdict::Warning, format!("chain {}\n{DEVNET}", genesis.chain())),
+        _ => judge(genesis.map(|genesis| format!("chain {}", genesis.chain()))),
+    }
 }
 
 fn check_keys(home: &Home, config: &Config, genesis: Option<&Genesis>) -> Finding {

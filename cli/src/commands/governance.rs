@@ -245,7 +245,8 @@ pub(super) async fn require_version(
 ) -> Result<u32, CliError> {
     let node = nodes.best(context).await?;
     if node.view.protocol < protocol {
-        raise((nodes, &node), protocol, DEFAULT_TIMEOUT, context).await?;
+        let parameters = node.client.genesis().await.map_err(CliError::failed)?.genesis.parameters;
+        raise((nodes, &node), protocol, parameters.scale(DEFAULT_TIMEOUT), context).await?;
     }
     Ok(node.view.protocol.max(protocol))
 }
@@ -276,7 +277,8 @@ pub(super) async fn upgrade_local(needed: u32, context: &Context) -> Result<(), 
     let _exclusive = std::fs::File::open(&path)
         .and_then(|file| file.lock().map(|()| file))
         .map_err(|error| CliError::failed(format!("can't lock {}: {error}", path.display())))?;
-    upgrade(&Nodes::of_local(network, context)?, needed, DEFAULT_TIMEOUT, context).await
+    let timeout = network.genesis()?.parameters.scale(DEFAULT_TIMEOUT);
+    upgrade(&Nodes::of_local(network, context)?, needed, timeout, context).await
 }
 
 /// Submits this command's approvals of a plan. The goal is present if the change then has enough.

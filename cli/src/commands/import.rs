@@ -144,7 +144,7 @@ async fn load(
     let mut opened = open_journal(args, input.source.is_stream, &binding, screen)?;
 
     let mut records = input.records(Some(signer)).map_err(|error| args.file_error(&error))?;
-    let lifetime_ms = LIFETIME_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
+    let lifetime_ms = genesis.genesis.parameters.lifetime_ms(LIFETIME_MS);
     let signing = Signing { chain: genesis.chain, key, lifetime_ms, salt: rand::random };
     // Spans mean other records under another slot map. An outdated one only makes some transactions cross shards.
     if opened.progress.basis.shards.is_empty() {

@@ -75,6 +75,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     // Everything is validated before the first file is written.
     let file = args.chain.as_deref().map(|path| genesis::read(path, context.output)).transpose()?;
     let genesis = file.as_ref().map(|file| &file.genesis);
+    if genesis.is_some_and(|genesis| genesis.devnet) {
+        context.output.warn(witan_node::genesis_file::DEVNET);
+    }
     let keys = if is_completing { complete(&home, args)? } else { create(&home, args, genesis)? };
     if let Some(file) = &file {
         files::create(&home.genesis_path(), file.text(), 0o600)?;

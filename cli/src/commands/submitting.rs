@@ -4,6 +4,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::time::Duration;
+use witan_rpc::methods::MAX_WAIT_MS;
 use witan_rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait, WitnessView};
 use witan_testnet::unix_ms;
 use witan_types::{SignedTransaction, TxId};
@@ -26,7 +27,7 @@ pub(super) async fn submit(
     timeout: Duration,
     context: &Context,
 ) -> Result<TxStatusView, CliError> {
-    let mut submission = std::pin::pin!(client.submit(signed, wait, timeout));
+    let mut submission = std::pin::pin!(submit_within(client, signed, wait, timeout));
     let answer = match tokio::time::timeout(PATIENCE, &mut submission).await {
         Ok(answer) => answer,
         Err(_) => tokio::select! {
@@ -43,6 +44,26 @@ pub(super) async fn submit(
         Ok(status) => Ok(status),
         Err(error) => Err(Unfinished::new(error, signed, client).await.report(context)),
     }
+}
+
+/// Submits the same bytes again for as long as `timeout` outlasts the waits that a node grants.
+async fn submit_within(
+    client: &Client,
+    signed: &SignedTransaction,
+    wait: Wait,
+    timeout: Duration,
+) -> Result<TxStatusView, ClientError> {
+    let longest = Duration::from_millis(MAX_WAIT_MS);
+    let (mut answer, mut left) = (client.submit(signed, wait, timeout.min(longest)).await, timeout);
+    while left > longest && matches!(answer, Err(ClientError::Rpc(RpcError::WaitTimeout { .. }))) {
+        left -= longest;
+        answer = match client.submit(signed, wait, left.min(longest)).await {
+            // A later refusal says nothing of what the first submission did.
+            Err(error) if !may_take_effect(&error) => break,
+            later => later,
+        };
+    }
+    answer
 }
 
 /// What keeps the network from committing, in the node's words; `None` if it knows of nothing.

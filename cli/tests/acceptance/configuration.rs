@@ -60,6 +60,8 @@ async fn two_of_three_operators_change_parameters_and_every_group_goes_by_them(t
 async fn refusals(testnet: &Testnet) {
     let stranger = approve(testnet, "5", &WANTED).await;
     assert_eq!((stranger.code, stranger.stdout.contains("NOT_AN_OPERATOR")), (Some(1), true), "{stranger:?}");
+    let hasty = approve(testnet, "5", &["blockTimeMs=500", "prepareTimeoutMs=1000"]).await;
+    assert!(hasty.stderr.contains("prepareTimeoutMs must be at least 1100"), "{hasty:?}");
     let lasting = approve(testnet, "1", &["baseTimeoutMs=2000"]).await;
     assert_eq!(lasting.code, Some(1));
     assert!(lasting.stdout.contains("can't change during an epoch"), "{lasting:?}");

@@ -9,6 +9,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use witan_types::EngineKind;
 
+const FREE_PORTS: &str = "--set p2p.listen=127.0.0.1:0 --set rpc.listen=127.0.0.1:0 --set metrics.listen=off";
+
 struct Folder(TempDir);
 
 impl Folder {
@@ -30,6 +32,18 @@ impl Folder {
         let (before, said) = (self.read(file), self.run(line).await);
         assert!(said.code == Some(1) && said.stderr.contains(words), "{line}: {said:?}");
         assert_eq!(self.read(file), before, "{line}");
+    }
+
+    /// Runs a node until it has started.
+    async fn start_log(&self, home: &str) -> String {
+        let mut node = witan(&["start", "--home", home]).current_dir(self.0.path()).spawn().unwrap();
+        let (mut stderr, mut log) = (BufReader::new(node.stderr.take().unwrap()), String::new());
+        while !log.contains(r#""started""#) {
+            let read = tokio::time::timeout(DEADLINE, stderr.read_line(&mut log)).await;
+            assert!(matches!(read, Ok(Ok(1..))), "{log}");
+        }
+        node.kill().await.unwrap();
+        log
     }
 
     fn read(&self, name: &str) -> String {
@@ -69,8 +83,7 @@ async fn genesis_check_doctor_and_the_log_warn_of_an_open_network() {
     const OPEN: &str = "not permissioned";
     for (flag, is_open) in [("", true), (" --permissioned", false)] {
         let folder = Folder::new();
-        let listen = "--set p2p.listen=127.0.0.1:0 --set rpc.listen=127.0.0.1:0 --set metrics.listen=off";
-        folder.json(&format!("init --home v0 --plain {listen}")).await;
+        folder.json(&format!("init --home v0 --plain {FREE_PORTS}")).await;
         folder.json(&format!("genesis new acme{flag}")).await;
         folder.json("genesis add-validator v0/identity.json").await;
         folder.json("init --home v0 --chain genesis.json").await;
@@ -83,15 +96,62 @@ async fn genesis_check_doctor_and_the_log_warn_of_an_open_network() {
         let check = report["checks"].as_array().unwrap().iter().find(|it| it["name"] == "P2P exposure");
         assert_eq!(check.unwrap()["verdict"], if is_open { "warning" } else { "ok" }, "{report}");
 
-        let mut node = witan(&["start", "--home", "v0"]).current_dir(folder.0.path()).spawn().unwrap();
-        let (mut stderr, mut log) = (BufReader::new(node.stderr.take().unwrap()), String::new());
-        while !log.contains(r#""started""#) {
-            let read = tokio::time::timeout(DEADLINE, stderr.read_line(&mut log)).await;
-            assert!(matches!(read, Ok(Ok(1..))), "{log}");
-        }
-        node.kill().await.unwrap();
+        let log = folder.start_log("v0").await;
         assert_eq!(log.lines().any(|line| line.contains("WARN") && line.contains(OPEN)), is_open, "{log}");
     }
+}
+
+#[tokio::test]
+async fn every_step_to_a_running_node_says_that_its_genesis_is_a_devnet() {
+    for is_devnet in [true, false] {
+        let folder = Folder::new();
+        folder.json(&format!("init --home v0 --plain {FREE_PORTS}")).await;
+        folder.json("genesis new acme --permissioned").await;
+        let genesis =
+            folder.read("genesis.json").replace(r#""devnet": false"#, &format!(r#""devnet": {is_devnet}"#));
+        folder.write("genesis.json", &genesis);
+        for line in [
+            "genesis add-validator v0/identity.json",
+            "genesis check",
+            "init --home v0 --chain genesis.json",
+            "config check --home v0",
+            "doctor --home v0",
+        ] {
+            let Said { stdout, stderr, .. } = folder.run(line).await;
+            assert_eq!((stdout + &stderr).contains("forced write"), is_devnet, "{line}");
+        }
+        assert_eq!(folder.start_log("v0").await.contains("forced write"), is_devnet);
+    }
+}
+
+#[tokio::test]
+async fn a_name_that_no_later_validator_may_have_is_not_added_to_a_genesis_but_still_opens() {
+    let (folder, file) = (Folder::new(), "genesis.json");
+    folder.json("init --home v0 --plain --set node.name=alice").await;
+    folder.json("genesis new acme").await;
+    for name in ["", r"a\nb"] {
+        folder.write("bad.json", &folder.read("v0/identity.json").replace("alice", name));
+        folder.refuses("genesis add-validator bad.json", "control characters", file).await;
+    }
+    folder.json("genesis add-validator v0/identity.json").await;
+    folder.write(file, &folder.read(file).replace("alice", r"a\nb"));
+    folder.json("genesis check").await;
+}
+
+#[tokio::test]
+async fn a_new_genesis_scales_its_timeouts_and_a_check_names_those_that_cannot_work() {
+    let folder = Folder::new();
+    let scaled = folder.json("genesis new acme --genesis scaled.json --set blockTimeMs=6000").await;
+    let expected = witan_types::genesis::Parameters::for_block_time(6_000);
+    assert_eq!(scaled["genesis"]["parameters"], json!(expected));
+    folder.json("genesis new acme --genesis given.json --set blockTimeMs=500 --set maxTimeoutMs=1000").await;
+
+    let said = folder.run("genesis new acme --set blockTimeMs=6000 --set prepareTimeoutMs=5000").await;
+    let advice = "prepareTimeoutMs must be at least 12100";
+    assert!(said.code == Some(0) && said.stderr.contains(advice), "{said:?}");
+    folder.json("init --home v0 --plain").await;
+    folder.json("genesis add-validator v0/identity.json").await;
+    assert!(folder.json("genesis check").await["warnings"].to_string().contains(advice));
 }
 
 #[tokio::test]

@@ -2,7 +2,9 @@ from unittest.mock import patch
 
 from fakes import HANG_UP, WithFakes, error, signed_in, status
 from vectors import document
-from witan import OutcomeUnknownError, ProofError, Put, RpcError, TransactionFailedError, Verifier
+from witan import OutcomeUnknownError, ProofError, Put, RpcError, SecretKey, TransactionFailedError, Verifier
+from witan.proofs.genesis import read_genesis
+from witan.signer import Signer
 
 
 class SubmissionTest(WithFakes):
@@ -38,6 +40,12 @@ class SubmissionTest(WithFakes):
         node = await self.node(tx_submit=[lambda params: status("committed")(params) | result])
         outcome = await self.client(node).put("k", "v")
         self.assertEqual([entry.provisional for entry in outcome.reads], [False, True])
+
+    def test_the_default_lifetime_grows_with_the_base_timeout(self):
+        for base_ms, expected_ms in [(100, 60_000), (2_000, 120_000), (24_000, 192_000)]:
+            parameters = {"baseTimeoutMs": base_ms, "maxTxLifetimeMs": 384_000}
+            genesis = read_genesis(document("genesis") | {"parameters": parameters})
+            self.assertEqual(Signer(SecretKey.random(), genesis).lifetime_ms, expected_ms)
 
     async def test_only_a_node_can_confirm_an_expiry(self):
         client = self.client(await self.node(tx_submit=[HANG_UP]), retry_for=0)

@@ -10,6 +10,7 @@ import type { Entry } from "./wire.js";
 export const CONFLICTS = ["CHECK_FAILED", "CONFLICT", "DEADLINE"];
 const DEFAULT_LIFETIME_MS = 60_000;
 const DEFAULT_MAX_LIFETIME_MS = 120_000;
+const DEFAULT_BASE_TIMEOUT_MS = 1_000;
 const READ_DEADLINE_MS = 30_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 2_000;
@@ -68,8 +69,10 @@ export interface Lifetimes {
 export async function lifetimes(client: WitanClient, options?: CallOptions): Promise<Lifetimes> {
   const { genesis } = await client.call("chain_getGenesis", {}, options);
   const maxMs = genesis.parameters?.maxTxLifetimeMs ?? DEFAULT_MAX_LIFETIME_MS;
+  // The base timeout bounds the block time, so a longer one lengthens the wait for a decision.
+  const scale = Math.max(1, (genesis.parameters?.baseTimeoutMs ?? 0) / DEFAULT_BASE_TIMEOUT_MS);
   // Half the network's limit leaves room for clock skew in both directions.
-  return { defaultMs: Math.min(DEFAULT_LIFETIME_MS, Math.floor(maxMs / 2)), maxMs };
+  return { defaultMs: Math.floor(Math.min(DEFAULT_LIFETIME_MS * scale, maxMs / 2)), maxMs };
 }
 
 export async function defaultLifetime(client: WitanClient, options?: CallOptions): Promise<number> {

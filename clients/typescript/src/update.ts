@@ -21,7 +21,7 @@ export interface UpdateOptions extends ClientOptions {
   attempts?: number;
   /** The stage to wait for. Default: `applied`. */
   wait?: "committed" | "sealed" | "applied";
-  /** Each transaction's lifetime. Default: a minute, or half of `maxTxLifetimeMs` if that is less, which costs a request. */
+  /** Each transaction's lifetime. Default: a minute (more on a slow network), or half of `maxTxLifetimeMs` if that is less, which costs a request. */
   lifetimeMs?: number;
   /** How long each read or submission is retried. Default: 30,000 for a read, and that of `submit` for a submission. */
   deadlineMs?: number;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type Modify, OutcomeUnknownError, SecretKey, UpdateFailedError, Verifier, WitanClient } from "../dist/index.js";
 import { decodeSigned, slotOf, transactionId, update, utf8 } from "../dist/index.js";
+import { defaultLifetime } from "../dist/requests.js";
 import { WITHOUT_TESTNET, fakeNode, refusal, result, testnet } from "./support.js";
 
 const options = { chain: new Uint8Array(32), signer: SecretKey.random(), keys: ["a", "b"] };
@@ -110,4 +111,11 @@ test("concurrent updates across shards each apply once", { skip: WITHOUT_TESTNET
   await Promise.all(urls.map((url) => update([url], { chain: new Verifier(genesis).chain, signer, keys }, extend)));
   const { items } = await new WitanClient(urls[0] ?? assert.fail()).call("state_getMany", { keys, strict: true, encoding: "utf8" });
   assert.deepEqual(items.map((item) => item.value), keys.map(() => "x".repeat(urls.length)));
+});
+
+test("the default lifetime grows with the base timeout", async (t) => {
+  for (const [baseTimeoutMs, defaultMs] of [[100, 60_000], [2_000, 120_000], [24_000, 192_000]]) {
+    const { url } = await fakeNode(t, (request) => result(request, { genesis: { parameters: { baseTimeoutMs, maxTxLifetimeMs: 384_000 } } }));
+    assert.equal(await defaultLifetime(new WitanClient(url)), defaultMs);
+  }
 });

@@ -8,7 +8,7 @@ mod write_rules;
 
 pub use epoch::{EpochRecord, Member, UnsoundEpoch, ValidatorRecord};
 pub use open_budget::{Meter, OpenBudget};
-pub use roster::{GroupPlan, Roster};
+pub use roster::{GroupPlan, Roster, check_validator_name};
 pub use terms::Terms;
 pub use write_rules::{MAX_WRITE_GRANTS, MAX_WRITE_RULES, WriteRule, WriteRules};
 

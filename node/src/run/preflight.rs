@@ -8,7 +8,7 @@ use super::identity;
 use crate::certificate::CertificateStatus;
 use crate::config::Config;
 use crate::error::NodeError;
-use crate::genesis_file::GenesisFile;
+use crate::genesis_file::{DEVNET, GenesisFile};
 use crate::health::traces::Tracer;
 use crate::home::Home;
 use crate::keys::{self, Access, PasswordSource};
@@ -162,6 +162,9 @@ impl DryRun<'_> {
     }
 
     fn chain(&mut self, genesis: &Genesis, keys: Option<&PublicKeys>) {
+        if genesis.devnet {
+            self.warn(Topic::Genesis, DEVNET);
+        }
         // No span is sent, so the node's id does not matter.
         let tracer = Tracer::start(self.config, NodeId(Hash([0; 32])), genesis.chain());
         self.require(Topic::Other, tracer).flatten().iter().for_each(Tracer::shutdown);

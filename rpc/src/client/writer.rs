@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use witan_types::transaction::MAX_OPS;
 use witan_types::{Account, ChainId, Check, Key, Op, SecretKey, Transaction, TxId};
 
-/// The lifetime of a transaction, unless the network allows less than twice this.
+/// The lifetime of a transaction under the default parameters.
 const LIFETIME: Duration = Duration::from_secs(60);
 /// The time for which a request is still retried after a transaction's lifetime.
 const GRACE: Duration = Duration::from_secs(10);
@@ -150,8 +150,7 @@ impl Writer {
         };
         let genesis = writer.ask(|node| async move { node.genesis().await }).await?;
         let max_lifetime_ms = genesis.genesis.parameters.max_tx_lifetime_ms;
-        // Half leaves room for a clock that is ahead of the network's.
-        let lifetime = LIFETIME.min(Duration::from_millis(max_lifetime_ms / 2));
+        let lifetime = genesis.genesis.parameters.lifetime(LIFETIME);
         Ok(Writer { chain: genesis.chain, lifetime, max_lifetime_ms, ..writer })
     }
 

@@ -10,7 +10,9 @@ use crate::files;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_input::Document;
-use witan_node::genesis_file::{MAX_GENESIS_BYTES, OPEN_NETWORK};
+use witan_ledger::configuration::check_validator_name;
+use witan_node::genesis_file::{DEVNET, MAX_GENESIS_BYTES, OPEN_NETWORK};
+use witan_planner::unworkable;
 use witan_types::genesis::{GenesisBalance, GenesisError, GenesisGroup, MAX_GROUPS, Parameters};
 use witan_types::{EngineKind, Genesis, GroupId, Operators};
 
@@ -79,7 +81,7 @@ struct New {
     /// Admit only validators and listed followers; otherwise anyone can copy all data over P2P. Cannot be changed later
     #[arg(long)]
     permissioned: bool,
-    /// Set a consensus parameter, such as blockTimeMs=100; repeatable
+    /// Set a consensus parameter, such as blockTimeMs=100; repeatable. Timeouts that are not set grow with the block time
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting)]
     parameters: Vec<(String, String)>,
     #[command(flatten)]
@@ -121,6 +123,8 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
         What::AddAccount(add) => add.file.edit(|genesis| add.apply(genesis, context))?,
         What::Check { file } => return check(&file, context),
     };
+    context.output.warn_all(genesis.devnet.then_some(DEVNET).as_slice());
+    context.output.warn_all(&unworkable(&genesis.parameters));
     let summary = summary(&genesis);
     context.output.result(&json!({ "file": path, "genesis": genesis }), || {
         format!("Wrote {}: {summary}.", path.display())
@@ -129,9 +133,17 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 impl New {
-    fn build(&self) -> Result<Genesis, CliError> {
+    /// The given parameters. The others suit the block time, unless that contradicts a given one.
+    fn parameters(&self) -> Result<Parameters, String> {
         let assignments: Vec<String> =
             self.parameters.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let plain = with(&Parameters::default(), &assignments)?;
+        let scaled = with(&Parameters::for_block_time(plain.block_time_ms), &assignments)?;
+        let short_reads = Parameters { read_timeout_ms: plain.read_timeout_ms, ..scaled };
+        Ok([scaled, short_reads].into_iter().find(|it| it.check().is_ok()).unwrap_or(plain))
+    }
+
+    fn build(&self) -> Result<Genesis, CliError> {
         Ok(Genesis {
             name: self.network.clone(),
             time_ms: witan_testnet::unix_ms(),
@@ -142,7 +154,7 @@ impl New {
             operators: Operators::default(),
             groups: (0..=self.shards).map(|id| GenesisGroup::of_all(GroupId(id), self.engine)).collect(),
             balances: Vec::new(),
-            parameters: with(&Parameters::default(), &assignments).map_err(CliError::Usage)?,
+            parameters: self.parameters().map_err(CliError::Usage)?,
         })
     }
 }
@@ -188,7 +200,11 @@ fn add_node(genesis: &mut Genesis, path: &Path) -> Result<(), CliError> {
                 new.name
             )));
         }
-        Some(new) => genesis.validators.push(new),
+        Some(new) => {
+            check_validator_name(&new.name)
+                .map_err(|why| CliError::failed(format!("nothing was changed: {}: {why}", path.display())))?;
+            genesis.validators.push(new);
+        }
         None => genesis.followers.push(identity.node()),
     }
     Ok(())
@@ -254,11 +270,9 @@ fn warnings(genesis: &Genesis) -> Vec<String> {
             names.len() < genesis.validators.len(),
             "several validators share a name, by which commands select them",
         ),
-        (
-            genesis.devnet,
-            "devnet is true: any client may inject faults, and the first account may overwrite any key or contract",
-        ),
+        (genesis.devnet, DEVNET),
         (!genesis.permissioned, open.as_str()),
     ];
-    all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
+    let choices = all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
+    choices.chain(unworkable(&genesis.parameters).iter().map(ToString::to_string)).collect()
 }

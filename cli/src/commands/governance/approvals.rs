@@ -13,7 +13,7 @@ use witan_rpc::{Client, MembershipView, TransactionState, Wait};
 use witan_testnet::local::Network;
 use witan_types::{Account, Action, Change, Hash, Height, Op, SecretKey, Transaction, Wire as _};
 
-/// The longest lifetime of an approval's transaction.
+/// The usual lifetime of an approval's transaction.
 const EXPIRY_MS: u64 = 60_000;
 /// The time after its expiry for which a transaction is awaited.
 const GRACE: Duration = Duration::from_secs(5);
@@ -86,7 +86,7 @@ pub(in crate::commands) async fn send(
     context: &Context,
 ) -> Result<(), CliError> {
     let genesis = client.genesis().await.map_err(failed)?;
-    let expiry_ms = EXPIRY_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
+    let expiry_ms = genesis.genesis.parameters.lifetime_ms(EXPIRY_MS);
     let transaction = Transaction {
         chain: genesis.chain,
         signer: Account(key.public()),

@@ -71,7 +71,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn play_on(network: &mut Network, script: &Script, context: &Context) -> Result<Verdict, CliError> {
     let scenario = &script.scenario;
     network.start_all()?;
-    network.wait_ready(READY_TIMEOUT).await?;
+    network.wait_ready(network.genesis()?.parameters.scale(READY_TIMEOUT)).await?;
     if script.uses_both_commits {
         let nodes = Nodes::of_local(network.clone(), context)?;
         Box::pin(governance::require_version(&nodes, THREE_PHASE_PROTOCOL, context)).await?;

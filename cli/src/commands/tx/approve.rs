@@ -48,6 +48,9 @@ impl Wanted {
         let kind = self.kind(&now.parameters, context)?;
         let change = Change { version: now.version.saturating_add(1), kind };
         change.check(&now.parameters).map_err(CliError::failed)?;
+        if let ChangeKind::Parameters(parameters) = &change.kind {
+            context.output.warn_all(&witan_planner::unworkable(parameters));
+        }
         Ok(change)
     }
 

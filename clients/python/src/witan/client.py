@@ -202,7 +202,7 @@ class AsyncClient:
         lifetime: float | None = None,
         commit: Commit = "two-phase",
     ) -> SignedTransaction:
-        """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less.
+        """Signs a transaction. By default it lives a minute (more on a slow network), at most half of the limit.
 
         If contract operations leave `fuel` or `withdraw` unset, a node estimates them.
         """

@@ -51,6 +51,17 @@ impl Wire for Roster {
         + MAX_GROUPS * (9 + 2 * MAX_VALIDATORS);
 }
 
+/// Checks the name of a new validator. Genesis files are not held to this rule, because earlier ones may break it.
+///
+/// # Errors
+/// The rule, as a sentence for users.
+pub fn check_validator_name(name: &str) -> Result<(), &'static str> {
+    if name.is_empty() || name.chars().any(char::is_control) {
+        return Err("a validator's name must not be empty or contain control characters");
+    }
+    Ok(())
+}
+
 impl Roster {
     /// The roster that genesis describes.
     pub fn first(genesis: &Genesis) -> Roster {
@@ -181,9 +192,7 @@ impl Roster {
 
     /// Puts a validator at a place, which may be new.
     fn seat(&mut self, place: ValidatorIndex, validator: &GenesisValidator) -> Result<(), String> {
-        if validator.name.is_empty() || validator.name.chars().any(char::is_control) {
-            return Err("a validator's name must not be empty or contain control characters".into());
-        }
+        check_validator_name(&validator.name)?;
         if validator.key.is_of_small_order() {
             return Err("the validator key has small order, so anyone could forge its signatures".into());
         }

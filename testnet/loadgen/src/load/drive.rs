@@ -161,7 +161,7 @@ async fn drive_layout(
     let clients: Arc<[Subscriber]> = clients.into();
     let shards = current_shards(&clients).await;
     let keys = shards.as_deref().map_or_else(|| GroupKeys::new(genesis), |it| GroupKeys::of(&slot_map(it)));
-    let lifetime = LIFETIME.min(Duration::from_millis(genesis.parameters.max_tx_lifetime_ms / 2));
+    let lifetime = genesis.parameters.lifetime(LIFETIME);
     let start = Instant::now() + LEAD;
     let transactions = LoadPlan {
         layout: layout(Arc::new(keys), plan.across),

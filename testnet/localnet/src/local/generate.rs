@@ -34,11 +34,9 @@ const SPARES: usize = 8;
 /// The genesis time of a seeded network (2026-01-01). Using the clock would change the chain id on
 /// each run.
 const SEEDED_TIME_MS: u64 = 1_767_225_600_000;
-/// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
-const BLOCKS_PER_TIMEOUT: u64 = 4;
 /// The largest allowed block time. The view timeout scales with it, and genesis caps that timeout
 /// at one hour.
-const MAX_BLOCK_TIME: Duration = Duration::from_secs(3_600 / BLOCKS_PER_TIMEOUT);
+const MAX_BLOCK_TIME: Duration = Duration::from_mins(15);
 
 /// The specification of a network to create.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,6 +92,13 @@ impl Default for Spec {
 }
 
 impl Spec {
+    /// The consensus parameters of the network.
+    pub fn parameters(&self) -> Parameters {
+        let usual = parameters(self.block_time);
+        let lifetime_ms = self.max_tx_lifetime.map(witan_checks::millis);
+        Parameters { max_tx_lifetime_ms: lifetime_ms.unwrap_or(usual.max_tx_lifetime_ms), ..usual }
+    }
+
     /// Gives each primary-backup shard without listed members two of the validators, which leaves the others as spares.
     #[must_use]
     pub fn with_replica_pairs(mut self) -> Spec {
@@ -338,7 +343,7 @@ fn genesis(
         operators: operators(accounts),
         groups: groups(spec),
         balances: accounts.iter().map(balance).collect(),
-        parameters: parameters_of(spec),
+        parameters: spec.parameters(),
     };
     genesis.check()?;
     Ok(genesis)
@@ -366,19 +371,9 @@ fn groups(spec: &Spec) -> Vec<GenesisGroup> {
     (0..=spec.shards).map(GroupId).map(group).collect()
 }
 
-fn parameters_of(spec: &Spec) -> Parameters {
-    let usual = parameters(spec.block_time);
-    let lifetime_ms = spec.max_tx_lifetime.map(witan_checks::millis);
-    Parameters { max_tx_lifetime_ms: lifetime_ms.unwrap_or(usual.max_tx_lifetime_ms), ..usual }
-}
-
 /// Returns the default parameters with this block time, and timeouts scaled to match.
 pub(crate) fn parameters(block_time: Duration) -> Parameters {
-    let defaults = Parameters::default();
-    let block_time_ms = witan_checks::millis(block_time);
-    let base_timeout_ms = defaults.base_timeout_ms.max(block_time_ms.saturating_mul(BLOCKS_PER_TIMEOUT));
-    let max_timeout_ms = defaults.max_timeout_ms.max(base_timeout_ms);
-    Parameters { block_time_ms, base_timeout_ms, max_timeout_ms, ..defaults }
+    Parameters::for_block_time(witan_checks::millis(block_time))
 }
 
 fn describe(spec: &Spec, genesis: &Genesis, accounts: &[SecretKey]) -> Description {

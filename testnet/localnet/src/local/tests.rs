@@ -224,6 +224,14 @@ fn invalid_specs_are_rejected_with_a_remedy() {
     assert!(refusal(Spec { port_base: 65_530, ..spec(&folder) }).contains("above 65535"));
     Network::create(&spec(&folder)).unwrap();
     assert!(refusal(spec(&folder)).contains("--reset"));
+}
+
+#[test]
+fn a_long_block_time_leaves_room_for_a_cross_shard_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let network = Network::create(&Spec { block_time: Duration::from_secs(6), ..spec(&folder) }).unwrap();
+    let parameters = network.genesis().unwrap().parameters;
+    assert!(parameters.prepare_timeout_ms.min(parameters.read_timeout_ms) > 2 * parameters.block_time_ms);
     let text = Network::open(folder.path(), "other").unwrap_err().to_string();
     let there = folder.path().display();
     assert!(text.contains(&format!("`witan dev --dir {there} --name other`")), "{text}");

@@ -62,7 +62,7 @@ pub(in crate::commands::testnet) struct Args {
     /// Move each validator's key to a remote signer, which runs as a process of its own
     #[arg(long)]
     pub(super) signers: bool,
-    /// Minimum time between blocks, such as 200ms [default: 0]
+    /// Minimum time between blocks, such as 200ms; above 250ms the timeouts grow with it [default: 0]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     block_time: Option<Duration>,
     /// How far in the future a transaction may expire; nodes never prune newer blocks [default: 2m]
@@ -170,14 +170,14 @@ impl Args {
         }
     }
 
-    /// The network to create. `source_shards` is the number of shards of a fork's source.
+    /// The network to create, with a warning if its parameters cannot work. `source_shards` is the number of shards of a fork's source.
     pub(super) fn spec(&self, source_shards: Option<u32>, context: &Context) -> Spec {
         let defaults = if self.temporary {
             Spec { validators: 1, port_base: 0, ..Spec::default() }
         } else {
             Spec::default()
         };
-        Spec {
+        let spec = Spec {
             dir: context.dir().to_owned(),
             name: context.name().to_owned(),
             validators: self.nodes.unwrap_or(defaults.validators),
@@ -191,8 +191,12 @@ impl Args {
             max_tx_lifetime: self.max_tx_lifetime,
             accounts: self.accounts.unwrap_or(defaults.accounts),
             permissioned: self.permissioned,
+        };
+        // Invalid parameters get an error later.
+        if spec.parameters().check().is_ok() {
+            context.output.warn_all(&witan_planner::unworkable(&spec.parameters()));
         }
-        .with_replica_pairs()
+        spec.with_replica_pairs()
     }
 
     /// Options that only a new network can take.

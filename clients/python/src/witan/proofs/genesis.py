@@ -36,6 +36,7 @@ class Genesis:
     chain: bytes
     max_tx_lifetime_ms: int
     epochs: tuple[EpochRecord, ...]
+    base_timeout_ms: int = 1_000
 
 
 def read_genesis(document: Mapping[str, Any]) -> Genesis:
@@ -48,7 +49,8 @@ def read_genesis(document: Mapping[str, Any]) -> Genesis:
         epochs = tuple(_first_epoch(group, genesis["validators"]) for group in groups)
     except (TypeError, ValueError) as error:
         raise MalformedError(f"invalid genesis: {error}") from None
-    return Genesis(chain, genesis["parameters"]["maxTxLifetimeMs"], epochs)
+    parameters = genesis["parameters"]
+    return Genesis(chain, parameters["maxTxLifetimeMs"], epochs, parameters["baseTimeoutMs"])
 
 
 def _with_wire_types(document: Mapping[str, Any]) -> dict[str, Any]:

@@ -100,9 +100,9 @@ impl Diagnosis {
         sender: Option<&Sender>,
     ) -> Option<String> {
         let now_ms = self.ledgers.shared.clock.wall_ms();
-        let is_silent = sender.is_some_and(|it| {
-            it.in_flight > 0 && it.awaited_since_ms.saturating_add(SILENT_AFTER_MS) < now_ms
-        });
+        let patience_ms = self.ledgers.genesis.parameters.scale_ms(SILENT_AFTER_MS);
+        let is_silent = sender
+            .is_some_and(|it| it.in_flight > 0 && it.awaited_since_ms.saturating_add(patience_ms) < now_ms);
         let cancel = format!("`witan shard cancel {id}` ends the move");
         Some(match stage {
             MoveState::Done | MoveState::Cancelled => return None,

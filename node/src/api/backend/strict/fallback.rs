@@ -30,7 +30,7 @@ use witan_types::{
 };
 
 /// The lifetime of a strict read's transaction, which bounds its wait for locked keys.
-const LIFETIME: Duration = Duration::from_secs(5);
+const LIFETIME_MS: u64 = 5_000;
 /// The additional wait for the outcome. By then block time has passed the expiry too, if blocks are being produced.
 const GRACE: Duration = Duration::from_secs(5);
 /// The maximum number of pending strict reads, and also the capacity of their input channel.
@@ -160,7 +160,7 @@ impl Fallback {
     }
 
     async fn submit(&self, transaction: SignedTransaction) -> Result<ManyValues, RpcError> {
-        let timeout = LIFETIME.saturating_add(GRACE);
+        let timeout = self.ledgers.genesis.parameters.scale(Duration::from_millis(LIFETIME_MS) + GRACE);
         let pooled = IdentifiedTransaction::from(transaction);
         let group = self.ledgers.coordinator_of(&pooled)?;
         let (id, deadline) = (pooled.id(), Instant::now() + timeout);
@@ -196,8 +196,7 @@ impl Fallback {
 
     /// Builds the transaction that reads `keys`.
     fn read_of(&self, keys: Vec<Key>) -> Transaction {
-        let lifetime_ms = self.ledgers.genesis.parameters.max_tx_lifetime_ms / 2;
-        let lifetime_ms = lifetime_ms.min(u64::try_from(LIFETIME.as_millis()).unwrap_or(u64::MAX));
+        let lifetime_ms = self.ledgers.genesis.parameters.lifetime_ms(LIFETIME_MS);
         Transaction {
             chain: self.ledgers.chain,
             signer: Account(self.node_key.public()),
