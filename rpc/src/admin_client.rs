@@ -92,7 +92,7 @@ impl AdminDownload {
 async fn send(path: &Path, request: Builder, body: Bytes) -> io::Result<Response<Incoming>> {
     let aborted = |error| io::Error::new(io::ErrorKind::ConnectionAborted, error);
     let request = request.header(HOST, "localhost").body(Full::new(body)).map_err(io::Error::other)?;
-    let stream = TokioIo::new(UnixStream::connect(path).await?);
+    let stream = TokioIo::new(UnixStream::connect(&crate::SocketPath::new(path)?).await?);
     let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.map_err(aborted)?;
     tokio::spawn(connection);
     sender.send_request(request).await.map_err(aborted)

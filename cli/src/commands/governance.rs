@@ -115,12 +115,12 @@ impl Report {
             Status::Approved => format!(
                 "Approved as configuration version {version}. The members change once {} has started and caught up. \
                  `{list}` shows the progress.",
-                self.awaited.join(", ")
+                crate::output::lines([self.awaited.join(", ")])
             ),
             Status::InForce if !self.abandoned.is_empty() => format!(
                 "In force as configuration version {version}, except on {}, whose blocks a recovery discarded. Restore a \
                  new snapshot there.",
-                self.abandoned.join(", ")
+                crate::output::lines([self.abandoned.join(", ")])
             ),
             Status::InForce => format!("In force on every running node: configuration version {version}."),
         }

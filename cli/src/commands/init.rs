@@ -160,7 +160,12 @@ fn describe(report: &Report, genesis: Option<&Genesis>, is_completing: bool, out
             let listed = genesis.validators.iter().find(|validator| Some(validator.key) == own);
             let role =
                 listed.map_or("a follower".into(), |it| format!("validator {}", it.name.escape_debug()));
-            writeln!(text, "\nChain {chain} ({}). This node starts as {role}.", genesis.name).ok();
+            writeln!(
+                text,
+                "\nChain {chain} ({}). This node starts as {role}.",
+                crate::output::lines([&genesis.name])
+            )
+            .ok();
             writeln!(
                 text,
                 "Name a seed in p2p.peers unless this is the first node, then run: witan start --home {home}"

@@ -134,7 +134,7 @@ impl<'a> Unfinished<'a> {
         let ClientError::Rpc(RpcError::WaitTimeout { status, .. }) = &self.error else {
             let open =
                 if self.is_open() { format!(" (transaction {id} may still commit)") } else { String::new() };
-            return format!("{}{open}; {}", self.error, self.error.hint());
+            return format!("{}{open}; {}", self.error, witan_input::text::excerpt(self.error.hint()));
         };
         let obstacle = self.obstacle.as_ref().map_or(String::new(), |text| format!(" {text}"));
         let prospect = match status {

@@ -212,7 +212,6 @@ async fn the_socket_works_at_a_path_that_fits_no_socket_address() {
     std::fs::create_dir(path.parent().unwrap()).unwrap();
     start_admin(&path, Arc::new(Notes::default())).await.unwrap();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    let short = witan_rpc::SocketPath::new(&path).unwrap();
-    let bundle = witan_rpc::call_admin(short.as_ref(), "admin_debugBundle", json!({})).await;
+    let bundle = witan_rpc::call_admin(&path, "admin_debugBundle", json!({})).await;
     assert_eq!(bundle.unwrap(), json!({"version": 1}));
 }

@@ -243,7 +243,10 @@ fn check(path: &Path, context: &Context) -> Result<(), CliError> {
     let warnings: Vec<String> = file.warning().into_iter().chain(warnings(genesis)).collect();
     let chain = genesis.chain().to_string();
     context.output.result(&json!({ "valid": true, "chain": chain, "warnings": warnings }), || {
-        let warnings: String = warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+        let warnings: String = warnings
+            .iter()
+            .map(|warning| crate::output::lines([format!("warning: {warning}")]) + "\n")
+            .collect();
         format!("{warnings}{} is valid: {}.\nChain {chain}", path.display(), summary(genesis))
     });
     Ok(())

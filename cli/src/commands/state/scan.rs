@@ -103,7 +103,7 @@ fn print(Found { mut page, at }: Found, hex: bool, context: &Context) -> Result<
     let encoding = write_readable(&mut page, hex);
     if !context.output.is_json() {
         let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };
-        let view = match page.positions.len() {
+        let view = match page.positions.iter().filter(|it| it.height > 0).count() {
             0 | 1 => at.iter().map(place).collect::<Vec<_>>().join(", "),
             shards => format!("in one view of {shards} shards"),
         };

@@ -226,7 +226,8 @@ async fn create_or_open(
 pub(super) async fn start(network: &mut Network) -> Result<(), CliError> {
     network.start_all()?;
     let nodes = u32::try_from(network.description().nodes.len()).unwrap_or(u32::MAX);
-    Ok(network.wait_ready(READY_TIMEOUT.max(READY_PER_NODE.saturating_mul(nodes))).await?)
+    let timeout = network.genesis()?.parameters.scale(READY_TIMEOUT);
+    Ok(network.wait_ready(timeout.max(READY_PER_NODE.saturating_mul(nodes))).await?)
 }
 
 /// Ends with the first signal that asks this command to stop. The nodes don't get it: they have groups of their own.

@@ -15,7 +15,7 @@ use witan_types::{Account, Change, Op, SecretKey, SignedTransaction, Transaction
 
 /// How long the node is waited for beyond the transaction's own time.
 const GRACE: Duration = Duration::from_secs(10);
-/// The longest wait that a node grants.
+/// The longest wait under the default parameters.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
 /// A transaction that is not signed yet.
@@ -28,7 +28,8 @@ pub(crate) struct Draft {
     pub(super) change: Option<Change>,
     pub(super) contact: Contact,
     key: SecretKey,
-    expires: Duration,
+    /// How long the outcome is awaited.
+    timeout: Duration,
 }
 
 impl Draft {
@@ -51,7 +52,9 @@ impl Draft {
             checks: Vec::new(),
             ops: Vec::new(),
         };
-        Ok(Draft { transaction, open_withdrawals: Vec::new(), change: None, contact, key, expires })
+        let parameters = &genesis.genesis.parameters;
+        let timeout = expires.saturating_add(parameters.scale(GRACE)).min(parameters.scale(LONGEST_WAIT));
+        Ok(Draft { transaction, open_withdrawals: Vec::new(), change: None, contact, key, timeout })
     }
 
     /// Signs, submits or simulates, and prints the outcome.
@@ -65,11 +68,10 @@ impl Draft {
         context: &Context,
     ) -> Result<(), CliError> {
         let signed = self.sign(options, context).await?;
-        let Draft { contact, change, expires, .. } = self;
+        let Draft { contact, change, timeout, .. } = self;
         if options.dry_run {
             return dry_run::show(&contact, &signed, options.hex, summary, context).await;
         }
-        let timeout = expires.saturating_add(GRACE).min(LONGEST_WAIT);
         let status =
             submitting::submit(contact.node(), &signed, options.wait.into(), timeout, context).await?;
         let standing = match change.filter(|_| status.status == TransactionState::Committed) {

@@ -193,6 +193,10 @@ impl<'a, S: Source> Network<'a, S> {
         waits: Waits,
     ) -> Result<(Network<'a, S>, Vec<Asked>), CheckError> {
         let chain = subject.genesis.chain();
+        let scale = |wait| subject.genesis.parameters.scale(wait);
+        let commit =
+            scale(waits.commit).min(Duration::from_millis(witan_rpc::methods::MAX_WAIT_MS)).max(waits.commit);
+        let waits = Waits { commit, lock: scale(waits.lock), decision: scale(waits.decision), ..waits };
         let answers = join_all(subject.nodes.iter().map(Source::status)).await;
         let (mut live_nodes, mut asked) = (Vec::new(), Vec::new());
         for (source, answer) in subject.nodes.iter().zip(answers) {

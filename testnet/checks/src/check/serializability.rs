@@ -23,13 +23,12 @@ const LIFETIME: Duration = Duration::from_secs(10);
 pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Duration) -> Finding {
     let mut finding = Finding::of(Promise::Serializability);
     let nodes: Vec<&S> = network.live_nodes.iter().map(|live| live.source).collect();
-    let longest = Duration::from_millis(network.genesis.parameters.max_tx_lifetime_ms / 2);
     let plan = ListsPlan {
         clients: CLIENTS,
         lists: LISTS,
         strict_reads: STRICT_READS,
         window,
-        lifetime: LIFETIME.min(longest),
+        lifetime: network.genesis.parameters.lifetime(LIFETIME),
     };
     // Appending needs no balance, so a throwaway key can sign.
     let key = SecretKey::from_seed(rand::rng().random());

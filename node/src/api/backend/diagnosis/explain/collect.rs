@@ -77,6 +77,7 @@ impl Diagnosis {
             views.iter().map(|view| self.group_situation(view, &connected, &refused, now)).collect();
         let space = self.disk.space().clone();
         Situation {
+            parameters: self.ledgers.genesis.parameters.clone(),
             node: self.own_name(),
             node_id: self.ledgers.node.to_string(),
             is_removed: root.is_some_and(|root| {
@@ -192,6 +193,7 @@ impl Diagnosis {
         let (consensus, (view, leader)) = (status.consensus.as_ref(), super::super::network::view_of(status));
         let next = status.next_timeout.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         GroupSituation {
+            stuck_after: self.ledgers.genesis.parameters.scale(super::situation::STUCK_AFTER),
             group: status.group,
             engine: status.engine,
             members: members.collect(),

@@ -7,6 +7,7 @@ use crate::health::space::Space;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_replica::host::state_sync::SyncProgress;
+use witan_types::genesis::Parameters;
 use witan_types::{EngineKind, Epoch, GroupId, Height, PublicKey};
 
 /// The time without a block, despite pending work and a quorum, after which a group is stuck. It exceeds several
@@ -18,6 +19,8 @@ const SYNCING_BLOCKS: u64 = 16;
 /// A snapshot of this node's state and its view of the network.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Situation {
+    /// The parameters of genesis, which scale the waits.
+    pub(super) parameters: Parameters,
     /// This node's name.
     pub(super) node: String,
     pub(super) node_id: String,
@@ -116,6 +119,8 @@ pub(super) enum Joining {
 /// The state of a hosted group.
 #[derive(Clone, Debug)]
 pub(super) struct GroupSituation {
+    /// [`STUCK_AFTER`], scaled to the parameters.
+    pub(super) stuck_after: Duration,
     pub(super) group: GroupId,
     pub(super) engine: EngineKind,
     /// Without those that a view has removed.
@@ -265,7 +270,7 @@ impl GroupSituation {
     }
 
     pub(super) fn is_stuck(&self) -> bool {
-        self.stalled >= STUCK_AFTER
+        self.stalled >= self.stuck_after
     }
 
     pub(super) fn is_progressing(&self) -> bool {

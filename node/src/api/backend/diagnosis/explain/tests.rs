@@ -22,6 +22,7 @@ fn members(missing: &[&str]) -> Vec<Member> {
 
 fn group(number: u32, missing: &[&str]) -> GroupSituation {
     GroupSituation {
+        stuck_after: super::situation::STUCK_AFTER,
         group: GroupId(number),
         engine: EngineKind::HotStuff,
         members: members(missing),
@@ -575,4 +576,12 @@ fn the_remedy_depends_on_the_state_of_the_link() {
         fix(connected(&["n1"], false), Link::Connected(12))
             .starts_with("Check whether n1 (suspicion 12) is paused")
     );
+}
+
+#[test]
+fn a_lock_is_not_old_while_slow_blocks_explain_it() {
+    let usual = Situation { locks: vec![lock(1)], ..well() };
+    let parameters = witan_types::genesis::Parameters::for_block_time(60_000);
+    assert!(!explain(&usual).findings.is_empty());
+    assert!(explain(&Situation { parameters, ..usual }).findings.is_empty());
 }

@@ -432,7 +432,9 @@ pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
 
 /// Reports keys that remain locked while waiting for another group.
 pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
-    for lock in situation.locks.iter().filter(|lock| lock.age >= OLD_LOCK).take(MAX_LOCKS) {
+    for lock in
+        situation.locks.iter().filter(|lock| lock.age >= situation.parameters.scale(OLD_LOCK)).take(MAX_LOCKS)
+    {
         let Lock { group, key, more, transaction, since_height, age, awaits, phase } = lock;
         // A group without a quorum releases nothing, whatever the others have sent it.
         let is_stalled = !missing_of(situation, &[*group]).is_empty();
