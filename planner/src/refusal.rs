@@ -221,7 +221,8 @@ pub enum Refusal {
     #[error(
         "refused: group {other} has no quorum either, and its missing members ({members}) may have acted on \
          blocks of group {group} that no responding node holds. Dropping those could apply half a transaction. \
-         Start the members and name them with --rpc, or if they are lost for good, recover both groups with --all"
+         Start the members and name them with --rpc, or if they are lost for good, recover both groups with --all \
+         or run `witan validator remove` for each"
     )]
     Unwitnessed {
         /// The group.

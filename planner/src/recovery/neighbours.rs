@@ -8,11 +8,6 @@ use crate::Refusal;
 use witan_ledger::directory::Validator;
 use witan_types::GroupId;
 
-fn other_shards<'a>(group: &Group<'a>) -> impl Iterator<Item = Group<'a>> {
-    let id = group.id;
-    group.survey.groups().filter(move |other| other.id != id && other.id != GroupId::ROOT)
-}
-
 /// Names the validators that may return with sealed blocks of a shard that no responding node knows of. Those that were
 /// removed from the network count as lost for good.
 pub(super) fn unseen_members(shard: &Group<'_>) -> Option<String> {
@@ -34,7 +29,9 @@ pub(super) fn unseen_members(shard: &Group<'_>) -> Option<String> {
 
 /// The other shards that have [`unseen_members`], each with their names.
 pub(super) fn doubts(group: &Group<'_>) -> impl Iterator<Item = (GroupId, String)> {
-    other_shards(group).filter_map(|other| Some((other.id, unseen_members(&other)?)))
+    let id = group.id;
+    let shards = group.survey.groups().filter(move |other| other.id != id && other.id != GroupId::ROOT);
+    shards.filter_map(|other| Some((other.id, unseen_members(&other)?)))
 }
 
 /// Refuses to recover a shard alone while another has [`unseen_members`].
@@ -43,8 +40,10 @@ pub(super) fn require_witnesses(group: &Group<'_>) -> Result<(), Refusal> {
     doubts(group).next().map(refusal).map_or(Ok(()), Err)
 }
 
-/// A running shard of which every responding copy is behind.
+/// Another group that runs, and of which every responding copy is behind or cut off.
 pub(super) fn lagging(group: &Group<'_>) -> Option<GroupId> {
-    let is_behind = |other: &Group<'_>| other.hosts.iter().all(|host| !host.replica.is_current);
-    other_shards(group).find(|other| other.quorum_witness().is_some() && is_behind(other)).map(|it| it.id)
+    let is_behind =
+        |other: &Group<'_>| !other.hosts.iter().any(|it| it.replica.has_quorum && it.replica.is_current);
+    let mut others = group.survey.groups().filter(|other| other.id != group.id);
+    others.find(|other| other.quorum_witness().is_some() && is_behind(other)).map(|it| it.id)
 }

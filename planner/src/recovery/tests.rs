@@ -646,10 +646,14 @@ fn such_a_shard_is_recovered_first_and_no_other_without_it() {
 }
 
 #[test]
-fn a_recovery_waits_for_a_current_copy_of_each_running_shard() {
+fn a_recovery_waits_for_a_current_copy_of_each_running_group() {
     let mut network = Network::four().losing(&[ONE]);
     network.replicas(TWO).for_each(|it| it.is_current = false);
     assert_eq!(next(&network), Ok(Step::Wait("no responding node has caught up with group 2".into())));
-    network.replica(1, TWO).is_current = true;
+    (network.replica(1, TWO).is_current, network.replica(1, TWO).has_quorum) = (true, false);
+    assert!(waits(&network), "a node without peers knows of no later block");
+    network.replica(1, TWO).has_quorum = true;
     planned(next(&network));
+    network.replicas(ROOT).for_each(|it| it.is_current = false);
+    assert!(waits(&network));
 }

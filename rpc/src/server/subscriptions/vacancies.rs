@@ -41,10 +41,10 @@ pub fn complete_positions(
     shards: &[ShardHistory],
     tenures: &(impl Tenures + ?Sized),
 ) -> Result<Vec<Bookmark>, RpcError> {
-    // Clients fill in the first or the next block of a shard that they have no position in, without a generation.
+    // Clients fill in the first or the next block of a shard that a scan omits. Unlike the scan's positions, it has no
+    // generation, and unlike an event's, no index.
     let has_generations = given.iter().any(|it| it.generation.is_some());
-    let is_default =
-        |it: &&Bookmark| it.position() == block(it.group, 1) || (has_generations && it.generation.is_none());
+    let is_default = |it: &&Bookmark| has_generations && it.generation.is_none() && it.index == 0;
     let listed = given.iter().filter(|it| !is_default(it)).map(|it| (it.group, it.position())).collect();
     let past = Past::of(listed, shards);
     past.require_known(tenures)?;

@@ -119,3 +119,23 @@ fn a_node_whose_root_group_lacks_the_end_of_a_past_move_asks_to_retry() {
     assert_eq!(node.resume(&scanned(&[(1, 50), (2, 50), (4, 50)])), Err("SYNCING"));
     assert!(node.resume(&scanned(&[(1, 12), (2, 50), (4, 50)])).is_ok());
 }
+
+#[test]
+fn the_position_of_an_event_counts_without_a_generation() {
+    let event = |group| Bookmark::from(Position { index: 1, ..block(GroupId(group), 80) });
+    let node = Node::after(&[(4, 3, 10), (3, 1, 20)], &[3, 4], &[]);
+    assert_eq!(node.resume(&[scanned(&[(2, 50)]), vec![event(1)]].concat()), Ok(vec![(2, 50)]));
+    let refilled = Node::after(&[(2, 1, 10), (1, 2, 60)], &[], &[]);
+    let from = [scanned(&[(1, 50), (3, 50), (4, 50)]), vec![event(2)]].concat();
+    assert_eq!(refilled.resume(&from), Ok(vec![(2, 80), (3, 50), (4, 50)]));
+}
+
+#[test]
+fn an_emptied_shard_is_replayed_on_request() {
+    let node = Node::after(&[(3, 1, 10)], &[3], &[]);
+    let from = scanned(&[(1, 50), (2, 50), (3, 1), (4, 50)]);
+    let plain: Vec<Bookmark> = from.iter().map(|it| it.position().into()).collect();
+    for from in [from, plain] {
+        assert_eq!(node.resume(&from), Ok(vec![(2, 50), (3, 1), (4, 50)]));
+    }
+}
