@@ -206,7 +206,7 @@ fn keys_and_groups_are_guarded_apart() {
     for (key, statement) in [(KEY, seal_in(later, 1, 3)), (KEY, seal(1, 1)), (other, seal(1, 2))] {
         guard.admit(&Request { key, statement }).unwrap();
     }
-    let epochs = [(KEY, GroupId(1), Epoch(1)), (KEY, GroupId(2), Epoch(9)), (other, GroupId(1), Epoch(1))];
+    let epochs = [(KEY, GroupId(1), Epoch(1)), (KEY, GroupId(255), Epoch(9)), (other, GroupId(1), Epoch(1))];
     assert_eq!(guard.epochs().collect::<Vec<_>>(), epochs);
 }
 

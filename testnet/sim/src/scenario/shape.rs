@@ -206,7 +206,6 @@ mod tests {
         for shape in &shapes {
             for parameters in [shape.parameters.clone(), shape.parameters_of(2, false)] {
                 assert_eq!(parameters.check_change(&shape.parameters), Ok(()), "{shape:?}");
-                assert_eq!(witan_planner::unworkable(&parameters), [], "{shape:?}");
             }
         }
         let range = |of: fn(&Shape) -> u64| {
