@@ -115,7 +115,7 @@ async fn a_genesis_is_checked_whole(testnet: &Testnet) {
     let mut genesis = serde_json::to_value(testnet.genesis()).unwrap();
     let said = init("same", &genesis).await;
     assert_eq!(said.json()["chain"], testnet.genesis().chain().to_string());
-    assert!(!said.stderr.contains("warning"), "{said:?}");
+    assert!(said.stderr.matches("warning").count() == 1 && said.stderr.contains("devnet"), "{said:?}");
     let copy = std::fs::read(testnet.path("same/genesis.json")).unwrap();
     assert_eq!(serde_json::from_slice::<Value>(&copy).unwrap(), genesis, "the copy is plain UTF-8");
 
