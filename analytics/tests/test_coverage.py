@@ -92,10 +92,13 @@ class Coverage(WithFolder):
             remove_blocks(export, 1, removed)
             (export / "retired.json").write_text(json.dumps({1: end}))
             self.assertIn("retired.json: it differs from the sealed data", self.verify(export, code=1)["error"])
-        for text in ('{"1": 0}', "[6]", "[" * 100_000):
+        for text in ('{"1": 0}', "[6]", "[" * 10_000):
             (export / "retired.json").write_text(text)
             self.assertIn("does not map shards", self.verify(export, code=1)["error"])
             self.assertRaisesRegex(AnalyticsError, "does not map shards", Export.open, export)
+        (export / "retired.json").write_text("[" * 100_000)
+        self.assertIn("too many values", self.verify(export, code=1)["error"])
+        self.assertRaises(AnalyticsError, Export.open, export)
 
     def test_an_export_that_an_older_release_has_extended_verifies(self):
         export = self.copy("ledger")
