@@ -26,6 +26,7 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: LEASE_LEDGER, passes: &[] },
         Step { format: SHARED_LEDGER, passes: &[] },
         Step { format: GENERATION_LEDGER, passes: &[] },
+        Step { format: REPAIR_LEDGER, passes: &[] },
     ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
@@ -45,6 +46,8 @@ pub(crate) const SHARED_LEDGER: u32 = 10;
 /// The format of a ledger with a group that runs protocol version 6, or with gaps in its index of signers. Its new blocks
 /// are compact.
 pub(crate) const GENERATION_LEDGER: u32 = 11;
+/// The format of a ledger with a group that runs protocol version 7, or with one of that version's actions.
+pub(crate) const REPAIR_LEDGER: u32 = 12;
 
 /// Returns the name of each database with the oldest and the newest format that this version opens.
 pub fn supported_formats() -> [(&'static str, u32, u32); 2] {

@@ -28,8 +28,8 @@ use crate::families::{
     ACCOUNTS, BLOCKS, CHANGES, FAMILIES, HEADERS, HISTORY, OUTCOMES, RECEIPTS, SEALS, STATE, TRANSACTIONS,
 };
 use crate::formats::{
-    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SHARED_LEDGER,
-    SNAPSHOT_LEDGER,
+    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, REPAIR_LEDGER,
+    SHARED_LEDGER, SNAPSHOT_LEDGER,
 };
 use crate::instance::Instance;
 use crate::keys;
@@ -44,7 +44,9 @@ use witan_ledger::configuration::reading::{epoch_of, protocol_of};
 use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Entry};
 use witan_types::Key;
-use witan_types::action::{FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
+use witan_types::action::{
+    FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL, REPAIRS_PROTOCOL,
+};
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
 /// Prefix of the height of a group's newest block, in the default family.
@@ -187,7 +189,10 @@ impl LedgerStore {
         }
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = ((is_compact || is_unindexed || uses_generations(commit)).then_some(GENERATION_LEDGER))
+        let needs_compact = is_compact || is_unindexed || uses_protocol(commit, GENERATIONS_PROTOCOL);
+        let format = uses_protocol(commit, REPAIRS_PROTOCOL)
+            .then_some(REPAIR_LEDGER)
+            .or(needs_compact.then_some(GENERATION_LEDGER))
             .or(shares_values.then_some(SHARED_LEDGER))
             .or_else(|| uses_leases(commit).then_some(LEASE_LEDGER))
             .or_else(|| uses_failover(commit).then_some(FAILOVER_LEDGER))
@@ -292,17 +297,17 @@ fn uses_leases(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
         || block.payload.transactions().any(|tx| tx.transaction.protocol() >= LEASES_PROTOCOL)
 }
 
-/// Whether a release of protocol version 5 would misread a block.
-fn uses_generations(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
+/// Whether a release without `protocol`, which is version 6 or later, would misread a block.
+fn uses_protocol(BlockCommit { block, changes, .. }: &BlockCommit, protocol: u32) -> bool {
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
-    records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_generations(key, entry)))
-        || actions.any(|action| action.protocol() >= GENERATIONS_PROTOCOL)
+    records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_protocol(key, entry, protocol)))
+        || actions.any(|action| action.protocol() >= protocol)
 }
 
-/// Whether an entry shows that protocol version 6 is in use.
-fn is_of_generations(key: &Key, entry: &Entry) -> bool {
-    Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(GENERATIONS_PROTOCOL)
+/// Whether an entry shows that this protocol version or a later one is in use.
+fn is_of_protocol(key: &Key, entry: &Entry, protocol: u32) -> bool {
+    Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(protocol)
 }
 
 /// Whether an entry shows that protocol version 5 is in use. Its ops can then appear in blocks, receipts and messages. A

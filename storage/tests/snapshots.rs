@@ -386,8 +386,8 @@ fn only_the_head_of_the_root_group_may_exceed_the_size_of_a_part() {
 }
 
 #[test]
-fn protocol_6_raises_the_format_in_a_block_and_in_an_installed_snapshot() {
-    for (protocol, format) in [(5, 9_u32), (6, 11)] {
+fn a_protocol_version_raises_the_format_in_a_block_and_in_an_installed_snapshot() {
+    for (protocol, format) in [(5, 9_u32), (6, 11), (7, 12)] {
         let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [source, target] = dirs.each_ref().map(|dir| open(dir.path()).ledger(GroupId::ROOT));
         let (mut root, first) = Ledger::open(source.clone(), &genesis(), GroupId::ROOT).unwrap();

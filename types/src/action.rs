@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 /// The protocol version at which a network starts, unless genesis names a later engine.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
-pub const NEWEST_PROTOCOL: u32 = 6;
+pub const NEWEST_PROTOCOL: u32 = 7;
 /// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
 /// The protocol version that introduced slot moves, and adding and retiring shards.
@@ -35,6 +35,8 @@ pub const CONTRACTS_PROTOCOL: u32 = 6;
 pub const FORCE_PROTOCOL: u32 = 6;
 /// The protocol version that introduced three-phase commit.
 pub const THREE_PHASE_PROTOCOL: u32 = 6;
+/// The protocol version that introduced channel repairs, unused epochs for added shards, and scaled deadlines of moves.
+pub const REPAIRS_PROTOCOL: u32 = 7;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.

@@ -206,7 +206,7 @@ test("the pages follow changes of validators and engines", async (t) => {
   await visit("membership");
   await at("protocol").getByText("1").waitFor();
   await witan("chain", "upgrade");
-  await at("protocol").getByText("6").waitFor();
+  await at("protocol").getByText("7").waitFor();
   await witan("testnet", "add", "--validator");
   await witan("validator", "remove", "n0");
   await witan("chain", "set-engine", "--group", "1", "pbft");

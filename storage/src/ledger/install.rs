@@ -12,7 +12,8 @@ use crate::error::StorageError;
 use crate::families::Shape;
 use crate::files::remove_if_present;
 use crate::formats::{
-    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER,
+    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, REPAIR_LEDGER,
+    SNAPSHOT_LEDGER,
 };
 use crate::keys;
 use crate::options;
@@ -20,6 +21,7 @@ use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
 use std::path::PathBuf;
 use witan_ledger::snapshot::{Head, Part, PastBlock, Rules, SnapshotVerifier};
 use witan_ledger::{Entry, Store as _};
+use witan_types::action::{GENERATIONS_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
 
@@ -143,8 +145,10 @@ impl Installer<'_> {
 
     fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
         let any = |test: fn(&Key, &Entry) -> bool| entries.iter().any(|(key, entry)| test(key, entry));
-        let format = any(super::is_of_generations)
-            .then_some(GENERATION_LEDGER)
+        let runs = |protocol| entries.iter().any(|(key, entry)| super::is_of_protocol(key, entry, protocol));
+        let format = runs(REPAIRS_PROTOCOL)
+            .then_some(REPAIR_LEDGER)
+            .or(runs(GENERATIONS_PROTOCOL).then_some(GENERATION_LEDGER))
             .or(any(super::is_of_leases).then_some(LEASE_LEDGER))
             .or(any(super::is_of_failover).then_some(FAILOVER_LEDGER))
             .or(any(|key, _| super::is_of_moves(key)).then_some(MOVE_LEDGER));

@@ -16,7 +16,7 @@ use survey::Survey;
 use witan_planner::{RecoveryPlan, Refusal, Request, Step};
 use witan_types::action::GENERATIONS_PROTOCOL;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, EngineKind, Epoch, GroupId, NEWEST_PROTOCOL};
+use witan_types::{Action, EngineKind, Epoch, GroupId};
 
 pub(super) const EXAMPLE: &str = "\
 Example:
@@ -211,9 +211,9 @@ impl Session<'_> {
 
     /// Approves the upgrade that a shard's recovery needs. A local network does that without a report, like other commands.
     async fn upgrade(&self) -> Result<Option<Report>, CliError> {
-        let (options, action) = (&self.args.options, Action::Upgrade { protocol: NEWEST_PROTOCOL });
+        let (options, action) = (&self.args.options, Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
         if self.signs_for_all() && !options.dry_run {
-            return governance::upgrade(&self.nodes, NEWEST_PROTOCOL, options.timeout, self.context)
+            return governance::upgrade(&self.nodes, GENERATIONS_PROTOCOL, options.timeout, self.context)
                 .await
                 .map(|()| None);
         }

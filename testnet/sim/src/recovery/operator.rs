@@ -185,7 +185,8 @@ impl World {
 
     fn enact(&mut self, outage: &mut Outage, plan: Box<RecoveryPlan>) -> CheckResult {
         let (Recovery { group, height, .. }, generation) = (&plan.recovery, plan.generation.unwrap_or(0));
-        let terms = self.describe_terms(&Terms::of_recovery(&plan.recovery, NEWEST_PROTOCOL));
+        let protocol = self.directory.roster().protocol.max(plan.action.protocol());
+        let terms = self.describe_terms(&Terms::of_recovery(&plan.recovery, protocol));
         self.note(format!(
             "operators recover group {group} from block {height}: {terms}, generation {generation}"
         ));
