@@ -215,6 +215,31 @@ fn a_drain_that_cannot_finish_gives_the_slots_back_for_a_while() {
 }
 
 #[test]
+fn from_protocol_7_slots_that_every_slow_block_writes_still_move() {
+    const BLOCK_MS: u64 = 20_000;
+    for (protocol, finishes) in [(6, false), (7, true)] {
+        let mut network = Network::funded_under(1, |genesis| {
+            genesis.parameters = witan_types::genesis::Parameters::for_block_time(BLOCK_MS);
+        });
+        network.now_ms = witan_types::generation::start_ms(200_000_000);
+        network.enact(Action::Upgrade { protocol });
+        network.until_settled();
+        let key = network.key(1, "a");
+        network.move_all(1, 2);
+        network.until(|it| it.sender(1).is_some());
+        for _ in 0..100 {
+            network.now_ms += BLOCK_MS;
+            let tx = network.signed(vec![put(&key, "busy")]);
+            network.blocks_at_once((1, vec![tx]), 2);
+            if network.sender(1).unwrap().frozen_at().is_some() {
+                break;
+            }
+        }
+        assert_eq!(network.sender(1).unwrap().frozen_at().is_some(), finishes, "version {protocol}");
+    }
+}
+
+#[test]
 fn a_silent_target_never_gets_the_slots_frozen_and_a_full_backlog_abandons_the_move() {
     let mut network = Network::start();
     network.move_all(1, 2);

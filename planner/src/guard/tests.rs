@@ -229,3 +229,15 @@ fn lost_logs_do_not_block_the_changes_that_prepare_a_shards_recovery() {
     network.replica(3, ONE).standing = Standing::Lost;
     assert_eq!(halted(&network.without("n1"), &set_members(ONE, &[2, 3])), Some(ONE), "n1 may return");
 }
+
+#[test]
+fn a_new_shard_on_a_recovered_network_gets_a_warning_below_protocol_7() {
+    let add =
+        Action::AddShard { group: GroupId(3), engine: EngineKind::Pbft, places: vec![ValidatorIndex(0)] };
+    for (protocol, recoveries, warns) in [(6, 1, true), (6, 0, false), (7, 1, false)] {
+        let mut network = Network::four().at_protocol(protocol);
+        network.0[0].root_recoveries = Some(vec![(5, Hash::default()); recoveries]);
+        let notes = check(&network, &add, false).unwrap().notes;
+        assert_eq!(notes.iter().any(|note| note.contains("witan chain upgrade")), warns, "{notes:?}");
+    }
+}

@@ -163,3 +163,22 @@ fn records_are_lost_only_to_the_shard_that_they_were_written_for() {
     assert_eq!(lost(Some(dropped), None, &[dropped, current]), Some(0), "the shard has returned");
     assert_eq!(lost(Some(current), None, &[dropped, current]), None);
 }
+
+#[test]
+fn a_first_epoch_above_1_seats_a_founder_only_with_its_own_records() {
+    let first = terms(1 << 20, LogId::GENESIS);
+    let open = |head, lost, records: &[Seq]| {
+        let records = Records { list: records.iter().map(|seq| (*seq, vec![0xff])).collect(), stable: 0 };
+        SigningLog::open(NODE, credentials(head, lost), records, &first, Mutant::default())
+    };
+    let mut log = open(None, None, &[]);
+    assert_eq!(enter(&mut log, &first, 0), Some(0));
+    assert_eq!(log.unbroken_since(), None, "screening has yet to confirm the ID");
+    assert_eq!(enter(&mut open(Some(log.head().clone()), None, &[1, 2]), &first, 0), Some(2));
+    assert_eq!(enter(&mut open(None, Some(2), &[]), &first, 0), None);
+    assert_eq!(
+        enter(&mut open(Some(LogHead::first()), None, &[1, 2]), &first, 0),
+        Some(0),
+        "a dropped shard's"
+    );
+}

@@ -154,6 +154,21 @@ fn a_validator_that_missed_the_first_epoch_of_a_shard_votes_unless_it_lost_its_l
 }
 
 #[test]
+fn the_founders_of_a_shard_vote_in_the_first_epoch_of_its_generation() {
+    let (mut hosts, group) = (Hosts::upgraded(&[0, 1, 2, 3], 7), GroupId(2));
+    hosts.recover_root(3, 10, VALIDATORS);
+    let places = (0..4).map(ValidatorIndex).collect();
+    hosts.approve(Action::AddShard { group, engine: EngineKind::HotStuff, places });
+    hosts.settle();
+    hosts.assert_vote(group, 3 << 20, VALIDATORS);
+    hosts.stop(&[3]);
+    hosts.start(&[3]);
+    hosts.assert_vote(group, 3 << 20, &[3]);
+    hosts.restore(&[3], &Backup::new(), &[3]);
+    assert_eq!(hosts.status(3, group).standing, Standing::Lost);
+}
+
+#[test]
 fn a_node_with_discarded_shard_blocks_withholds_them_and_syncs_anew_once_the_shard_runs() {
     let mut hosts = Hosts::upgraded(&[0, 1], 6);
     let old = hosts.machines[0].ledgers[&GROUP].copy();

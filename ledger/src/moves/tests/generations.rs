@@ -8,7 +8,7 @@ use crate::moves::MoveStage;
 use crate::reads::{Draft, Obstacle, ShardState};
 use crate::value::{FailureReason, TransactionOutcome, Version};
 use std::collections::BTreeSet;
-use witan_types::action::GENERATIONS_PROTOCOL;
+use witan_types::action::{GENERATIONS_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::generation::{self, MAX_RECOVERY_EPOCH};
 use witan_types::{
     Action, Change, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, Op, Outcome, Recovery, Survivor,
@@ -30,6 +30,18 @@ impl Network {
         network.enact(Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
         network.until_settled();
         network
+    }
+
+    /// Upgrades the network, adds shard 4, and returns that shard's latest outcome.
+    fn add_shard_under(&mut self, protocol: u32) -> Outcome {
+        if self.directory().roster().protocol < protocol {
+            self.enact(Action::Upgrade { protocol });
+        }
+        self.until_settled();
+        let places = vec![ValidatorIndex(0)];
+        self.enact(Action::AddShard { group: GroupId(4), engine: EngineKind::Pbft, places });
+        self.until_settled();
+        self.ledger(4).tip_outcome().clone()
     }
 
     fn directory(&self) -> &Directory {
@@ -209,6 +221,45 @@ fn an_added_shard_inherits_a_generation_and_its_records_load_in_any_order() {
     network.entries(0).iter().rev().for_each(|(key, entry)| loaded.learn(key, entry));
     assert_eq!(loaded.generations(group), [(inherited, 0), (own, base + 1)]);
     assert_eq!(loaded.generation(SHARD), 0);
+}
+
+#[test]
+fn a_shard_that_is_added_again_shares_no_epoch_with_the_lost_one() {
+    let mut network = Network::with_generations();
+    let (backup, group) = (network.backup(), GroupId(4));
+    let mut lost = network.add_shard_under(REPAIRS_PROTOCOL);
+    assert_eq!(lost.epoch, Epoch(1));
+    for _ in 0..2 {
+        network.restore(&backup);
+        let first = generation::first_epoch(network.recover(&[0, 1, 2, 3]));
+        let added = network.add_shard_under(REPAIRS_PROTOCOL);
+        assert_eq!(added.epoch, first);
+        assert!(network.directory().epoch(group, lost.epoch).is_none());
+        assert_eq!([&lost, &added].map(|it| network.directory().is_dropped(it)), [true, false]);
+        lost = added;
+    }
+    network.move_all(1, 4);
+    network.until_settled();
+    assert!(network.token_at(4, &network.key(1, "lock")).is_some());
+    network.enact(Action::SetEngine { group, engine: EngineKind::HotStuff });
+    network.until_settled();
+    assert_eq!(network.ledger(4).tip().epoch, Epoch(lost.epoch.0 + 1));
+    network.recover(&[4]);
+    assert!(
+        !network.directory().is_dropped(&Outcome { height: 0, epoch: Epoch(1), ..lost }),
+        "the base block"
+    );
+}
+
+#[test]
+fn only_protocol_7_skips_epoch_1_and_it_does_so_after_any_root_recovery() {
+    for (protocol, first) in
+        [(GENERATIONS_PROTOCOL, Epoch(1)), (REPAIRS_PROTOCOL, generation::first_epoch(1))]
+    {
+        let mut network = Network::dated();
+        network.carry_out(network.plan(0, 0), 0);
+        assert_eq!(network.add_shard_under(protocol).epoch, first);
+    }
 }
 
 #[test]

@@ -199,6 +199,13 @@ impl Network {
         self.execute(id, Payload { batches: Vec::new(), envelopes })
     }
 
+    /// Simultaneous blocks of two groups, the first with transactions. A round trip between them takes two calls.
+    pub(super) fn blocks_at_once(&mut self, (id, list): (u32, Vec<SignedTransaction>), other: u32) {
+        let envelopes = self.deliver(id);
+        self.receive(other);
+        self.execute(id, Payload { batches: vec![Batch::of(list)], envelopes });
+    }
+
     /// Removes the undelivered messages of a channel.
     pub(super) fn take_messages(&mut self, from: u32, to: u32) -> Vec<Message> {
         let envelopes = self.sent.remove(&(from, to)).into_iter().flatten();
