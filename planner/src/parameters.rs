@@ -4,6 +4,7 @@
 
 use std::fmt;
 use witan_ledger::moves::MAX_DRAIN_MS;
+use witan_types::action::REPAIRS_PROTOCOL;
 use witan_types::genesis::Parameters;
 
 /// The time that a block needs for its messages and fsyncs, even on a fast network. Milliseconds.
@@ -38,7 +39,8 @@ pub enum Unworkable {
         /// The highest value that can work.
         most_ms: u64,
     },
-    /// `blockTimeMs` lets every drain of a move time out before the target has acknowledged the last writes.
+    /// `blockTimeMs` lets every drain of a move time out before the target has acknowledged the last writes. This
+    /// applies below protocol version 7, where every network starts.
     Moves {
         /// The highest value that can work.
         most_ms: u64,
@@ -110,7 +112,8 @@ impl fmt::Display for Unworkable {
             ),
             Unworkable::Moves { most_ms } => write!(
                 f,
-                "a slot move cannot finish while its slots are being written: blockTimeMs must be at most {most_ms}"
+                "below protocol version {REPAIRS_PROTOCOL}, a slot move cannot finish while its slots are being written: \
+                 run that version, or keep blockTimeMs at most {most_ms}"
             ),
         }
     }

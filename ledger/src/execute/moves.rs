@@ -23,6 +23,7 @@ use crate::tables::coordinator::CoordinatorTable;
 use crate::tables::epochs::Epochs;
 use crate::tables::locks::LockTable;
 use crate::tables::moves::Moves;
+use crate::tables::moves::sender::Timeouts;
 use crate::tables::ownership::Ownership;
 use crate::tables::participant::ParticipantTable;
 use witan_types::GroupId;
@@ -39,6 +40,7 @@ pub(super) struct Mover<'a, 'v> {
     pub(super) locks: &'a LockTable,
     pub(super) coordinator: &'a CoordinatorTable,
     pub(super) participant: &'a ParticipantTable,
+    pub(super) timeouts: Timeouts,
 }
 
 impl Mover<'_, '_> {

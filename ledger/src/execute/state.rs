@@ -27,6 +27,7 @@ use crate::tables::epochs::Epochs;
 use crate::tables::expiry::ExpiryIndex;
 use crate::tables::locks::LockTable;
 use crate::tables::moves::Moves;
+use crate::tables::moves::sender::Timeouts;
 use crate::tables::ownership::Ownership;
 use crate::tables::participant::ParticipantTable;
 use crate::tables::routes::Routes;
@@ -190,7 +191,7 @@ impl GroupState {
             self.coordinator.next_due_ms(),
             self.attempts.next_due_ms(),
             has_news(&self.verdicts, self.directory()).then_some(0),
-            self.moves.next_due_ms(),
+            self.moves.next_due_ms(self.move_timeouts()),
             self.directory().next_invitation_ms(),
             self.sweeper().next_due_ms(),
         ];
@@ -238,9 +239,26 @@ impl GroupState {
         block: &'a mut PendingBlock<'v>,
         view: &'a dyn LedgerView,
     ) -> Mover<'a, 'v> {
+        let timeouts = self.move_timeouts();
         let GroupState { moves, ownership, channels, group, epochs, locks, coordinator, participant, .. } =
             self;
-        Mover { block, moves, ownership, channels, view, group, epochs, locks, coordinator, participant }
+        Mover {
+            block,
+            moves,
+            ownership,
+            channels,
+            view,
+            group,
+            epochs,
+            locks,
+            coordinator,
+            participant,
+            timeouts,
+        }
+    }
+
+    fn move_timeouts(&self) -> Timeouts {
+        Timeouts::new(self.configuration.parameters(), self.epochs.protocol())
     }
 
     pub(super) fn shard(&mut self) -> Shard<'_> {

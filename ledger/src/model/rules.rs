@@ -6,7 +6,7 @@
 
 use witan_types::action::{
     ACTIONS_PROTOCOL, BUDGET_PROTOCOL, CONTRACTS_PROTOCOL, FAILOVER_PROTOCOL, FORCE_PROTOCOL,
-    GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL, THREE_PHASE_PROTOCOL,
+    GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL, REPAIRS_PROTOCOL, THREE_PHASE_PROTOCOL,
 };
 
 /// A rule that older protocol versions lack.
@@ -36,6 +36,8 @@ pub(crate) enum Rule {
     Force,
     /// Transactions may select three-phase commit, and groups obey its messages.
     ThreePhase,
+    /// A move's deadlines scale with the base timeout.
+    ScaledMoves,
 }
 
 impl Rule {
@@ -51,6 +53,7 @@ impl Rule {
             Rule::Contracts => CONTRACTS_PROTOCOL,
             Rule::Force => FORCE_PROTOCOL,
             Rule::ThreePhase => THREE_PHASE_PROTOCOL,
+            Rule::ScaledMoves => REPAIRS_PROTOCOL,
         }
     }
 

@@ -19,7 +19,7 @@ use crate::tree::{SlotMarker, SlotState};
 use backlog::{Backlog, Item};
 use borsh::{BorshDeserialize, BorshSerialize};
 use markers::Markers;
-use sender::Sender;
+use sender::{Sender, Timeouts};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use witan_types::transaction::MAX_KEY_BYTES;
@@ -172,9 +172,9 @@ impl Moves {
     }
 
     /// The block time from which a move needs a block; Unix milliseconds.
-    pub(crate) fn next_due_ms(&self) -> Option<u64> {
+    pub(crate) fn next_due_ms(&self, timeouts: Timeouts) -> Option<u64> {
         let due = |transfer: &Transfer| match &transfer.role {
-            Role::Sending(sender) => sender.next_due_ms(self.backlog_len(transfer.plan.id)),
+            Role::Sending(sender) => sender.next_due_ms(self.backlog_len(transfer.plan.id), timeouts),
             Role::Staging => None,
             Role::Verified { horizon_ms } => Some(horizon_ms.saturating_add(1)),
             Role::Deleting { .. } => Some(0),

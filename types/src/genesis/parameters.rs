@@ -78,7 +78,7 @@ impl Parameters {
         Duration::from_millis(self.scale_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)))
     }
 
-    /// [`Parameters::scale`] in milliseconds.
+    /// [`Parameters::scale`] in milliseconds. Slot moves execute with it, so its results must never change.
     pub fn scale_ms(&self, wait_ms: u64) -> u64 {
         (wait_ms.saturating_mul(self.base_timeout_ms) / Parameters::default().base_timeout_ms).max(wait_ms)
     }

@@ -173,7 +173,7 @@ impl Mover<'_, '_> {
                 sender.phase = Phase::Draining { since_ms: self.block.now_ms };
             }
             self.end_drain(&plan, &mut sender);
-            let abandon_at_ms = sender.abandon_at_ms(self.moves.backlog_len(plan.id));
+            let abandon_at_ms = sender.abandon_at_ms(self.moves.backlog_len(plan.id), self.timeouts);
             if abandon_at_ms.is_some_and(|at_ms| at_ms <= self.block.now_ms) {
                 self.stop_sending(plan.id);
                 self.report(plan.id, Report::Abandoned);
@@ -207,15 +207,15 @@ impl Mover<'_, '_> {
     /// Freezes the slots if the drain is complete, or serves them again if it has timed out.
     fn end_drain(&mut self, plan: &Move, sender: &mut Sender) {
         let Phase::Draining { since_ms } = sender.phase else { return };
+        let drain_ms = sender.drain_ms(self.timeouts);
         // Nothing queued or in flight also means that this block has not changed the slots, so the view is current.
         let is_sent = sender.in_flight == 0 && self.moves.backlog_len(plan.id) == 0;
         if is_sent && self.is_drained(plan) && self.channels.has_room_for_message(plan.target) {
             let (id, digest, horizon_ms) = (plan.id, self.view.digest(&plan.slots), sender.horizon_ms);
             self.send(plan.target, MoveMessage::Handover { id, digest, horizon_ms });
             sender.phase = Phase::Frozen { height: self.block.height };
-        } else if since_ms.saturating_add(sender.drain_ms()) <= self.block.now_ms {
-            sender.phase =
-                Phase::Serving { until_ms: self.block.now_ms.saturating_add(2 * sender.drain_ms()) };
+        } else if since_ms.saturating_add(drain_ms) <= self.block.now_ms {
+            sender.phase = Phase::Serving { until_ms: self.block.now_ms.saturating_add(2 * drain_ms) };
             sender.failed_drains = sender.failed_drains.saturating_add(1);
             sender.is_target_silent = sender.in_flight > 0;
         }

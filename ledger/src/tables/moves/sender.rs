@@ -1,7 +1,9 @@
 //! The source's progress in a move, and its deadlines.
 
+use crate::model::rules::Rule;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::fmt::Debug;
+use witan_types::genesis::Parameters;
 use witan_types::{Height, Key};
 
 /// The number of unacknowledged chunks. More would delay the prepares behind them in the channel.
@@ -13,8 +15,23 @@ const SILENCE_MS: u64 = 10_000;
 /// The time allowed for the first drain. Each further one gets twice as long, after a rest of twice that. Milliseconds.
 const FIRST_DRAIN_MS: u64 = 1_000;
 const MAX_DRAIN_DOUBLINGS: u32 = 4;
-/// The longest time for which a source defers new transactions in order to finish a move. Milliseconds.
+/// The longest time for which a source defers new transactions in order to finish a move. Milliseconds. From protocol
+/// version 7 it is [scaled](Parameters::scale).
 pub const MAX_DRAIN_MS: u64 = FIRST_DRAIN_MS << MAX_DRAIN_DOUBLINGS;
+
+/// The source's timeouts in one epoch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timeouts {
+    first_drain_ms: u64,
+    silence_ms: u64,
+}
+
+impl Timeouts {
+    pub(crate) fn new(parameters: &Parameters, protocol: u32) -> Timeouts {
+        let scale = |ms| if Rule::ScaledMoves.applies_in(protocol) { parameters.scale_ms(ms) } else { ms };
+        Timeouts { first_drain_ms: scale(FIRST_DRAIN_MS), silence_ms: scale(SILENCE_MS) }
+    }
+}
 
 /// How the source treats transactions on the moving slots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -73,28 +90,28 @@ impl Sender {
         }
     }
 
-    pub(super) fn next_due_ms(&self, backlog: usize) -> Option<u64> {
+    pub(super) fn next_due_ms(&self, backlog: usize, timeouts: Timeouts) -> Option<u64> {
         if self.in_flight < WINDOW && (self.cursor.is_some() || backlog > 0) {
             return Some(0);
         }
         let phase_ends_ms = match self.phase {
             Phase::Serving { until_ms } => self.may_drain().then_some(until_ms),
-            Phase::Draining { since_ms } => Some(since_ms.saturating_add(self.drain_ms())),
+            Phase::Draining { since_ms } => Some(since_ms.saturating_add(self.drain_ms(timeouts))),
             Phase::Frozen { .. } => None,
         };
-        phase_ends_ms.into_iter().chain(self.abandon_at_ms(backlog)).min()
+        phase_ends_ms.into_iter().chain(self.abandon_at_ms(backlog, timeouts)).min()
     }
 
     pub(crate) fn may_drain(&self) -> bool {
         self.cursor.is_none() && self.in_flight < WINDOW && !self.is_target_silent
     }
 
-    pub(crate) fn drain_ms(&self) -> u64 {
-        FIRST_DRAIN_MS << self.failed_drains.min(MAX_DRAIN_DOUBLINGS)
+    pub(crate) fn drain_ms(&self, timeouts: Timeouts) -> u64 {
+        timeouts.first_drain_ms << self.failed_drains.min(MAX_DRAIN_DOUBLINGS)
     }
 
-    pub(crate) fn abandon_at_ms(&self, backlog: usize) -> Option<u64> {
+    pub(crate) fn abandon_at_ms(&self, backlog: usize, timeouts: Timeouts) -> Option<u64> {
         (backlog >= MAX_BACKLOG && self.in_flight > 0)
-            .then(|| self.awaited_since_ms.saturating_add(SILENCE_MS))
+            .then(|| self.awaited_since_ms.saturating_add(timeouts.silence_ms))
     }
 }
