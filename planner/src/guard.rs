@@ -5,6 +5,7 @@ use serde::Serialize;
 use std::fmt;
 use witan_ledger::configuration::{GroupPlan, Roster};
 use witan_ledger::directory::Validator;
+use witan_types::action::REPAIRS_PROTOCOL;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Action, Committee, EngineKind, FIRST_PROTOCOL, GroupId, PublicKey, ValidatorIndex};
 
@@ -199,6 +200,13 @@ impl Guard<'_> {
             return Err(Refusal::NoQuorum { group, needed, live, down: down.join(", ") });
         }
         self.notes.push(format!("It runs {shape}."));
+        let is_recovered = self.reference.root_recoveries.as_ref().is_some_and(|it| !it.is_empty());
+        if is_recovered && self.roster.protocol < REPAIRS_PROTOCOL {
+            self.notes.push(format!(
+                "If a recovery dropped an earlier shard {group}, its proofs become valid again, and remote signers refuse \
+                 the new one. Protocol version {REPAIRS_PROTOCOL} prevents that: run `witan chain upgrade` first."
+            ));
+        }
         Ok(())
     }
 

@@ -55,7 +55,7 @@ impl Lineage {
 }
 
 impl LogHead {
-    /// The head of a log in a group's first epoch.
+    /// The head of a log in epoch 1.
     pub(crate) fn first() -> LogHead {
         let (id, epoch) = (LogId::GENESIS, Epoch(1));
         LogHead {

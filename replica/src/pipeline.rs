@@ -699,7 +699,7 @@ impl<S: Store> Pipeline<S> {
         let members = &self.cx.members;
         // Any one member of a primary-backup shard may hold blocks that the others lack. Later epochs must start without a
         // failed member, and rely on log IDs.
-        let is_first = members.instance().epoch == Epoch(1);
+        let is_first = self.is_in_first_epoch();
         let witnesses = if is_first { members.deciding_quorum() } else { members.committee().quorum() };
         self.screening.pass_if_caught_up(self.sealing.sealed(), witnesses)
     }

@@ -111,6 +111,8 @@ impl Records {
 #[derive(Debug)]
 pub(crate) struct SigningLog {
     group: GroupId,
+    /// The group's first epoch, which lists the genesis ID for every member.
+    first: Epoch,
     node: NodeId,
     keys: Vec<SecretKey>,
     head: LogHead,
@@ -143,15 +145,20 @@ impl SigningLog {
     ) -> SigningLog {
         let Credentials { keys, head, lost, entropy, directory, .. } = credentials;
         let (group, is_empty) = (first.record.group, head.is_none() && records.list.is_empty());
+        // The heads of release 0.1.1 name no founding.
+        let predates_group = lost.is_none() && head.as_ref().is_some_and(|it| it.epoch < first.epoch());
         let mut head = head.unwrap_or_else(LogHead::first);
         let newest = records.list.last().map_or(0, |(seq, _)| *seq).max(head.start);
         let founding = founding_of(&directory, group);
         // A recovery of the root group has dropped the shard of this log, and another has its number.
-        let is_refounded = head.lineage.founding.is_some_and(|stored| Some(stored) != founding);
+        let is_refounded =
+            predates_group || head.lineage.founding.is_some_and(|stored| Some(stored) != founding);
         if is_refounded {
             (head, records) = (LogHead { start: newest, ..LogHead::first() }, Records::default());
         }
         head.lineage.founding = founding;
+        head.epoch = head.epoch.max(first.epoch());
+        head.lineage.highest = head.lineage.highest.max(first.epoch());
         records.list.retain(|(seq, _)| *seq > head.start);
         let is_unscreened = head.is_unscreened();
         if is_unscreened {
@@ -160,6 +167,7 @@ impl SigningLog {
         let is_founder = keys.iter().any(|key| first.log_of(&key.public()).is_some());
         let mut log = SigningLog {
             group,
+            first: first.epoch(),
             node,
             keys,
             head,
@@ -262,14 +270,14 @@ impl SigningLog {
         effects: &mut Effects,
     ) -> Option<((ValidatorIndex, SecretKey), Records)> {
         let epoch = terms.epoch();
-        if self.is_assumed && epoch > Epoch(1) {
+        if self.is_assumed && epoch > self.first {
             self.lose();
         }
         let (index, key, listed) = self.own_seat(terms)?;
         let seat = (index, key.clone());
         let is_rash =
             self.mutant.is(PlantedFault::OldBackupVotes) || self.mutant.is(PlantedFault::KeepsOldLog);
-        if is_rash && self.head.grant != Grant::Granted && epoch > Epoch(1) {
+        if is_rash && self.head.grant != Grant::Granted && epoch > self.first {
             self.head.id = listed;
         }
         let origin = sha256(&[b"witan epoch origin", &encode(&(terms, base.id()))]);
@@ -281,7 +289,7 @@ impl SigningLog {
         } else if listed != self.head.id || epoch < self.head.epoch {
             // A ledger that was wiped replays epochs that the log has left behind.
             return None;
-        } else if epoch > Epoch(1) && !self.mutant.is(PlantedFault::KeepsOldLog) {
+        } else if epoch > self.first && !self.mutant.is(PlantedFault::KeepsOldLog) {
             let known = self.head.lineage.origin;
             self.is_foreign =
                 !known.map_or_else(|| self.records.are_of(terms.record.engine), |it| it == origin);

@@ -18,7 +18,7 @@ use approvals::Approval;
 use serde::Serialize;
 use std::time::Duration;
 use witan_rpc::MembershipView;
-use witan_types::action::{ACTIONS_PROTOCOL, LEASES_PROTOCOL};
+use witan_types::action::{ACTIONS_PROTOCOL, LEASES_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::{Action, FIRST_PROTOCOL, GroupId, NEWEST_PROTOCOL};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -168,19 +168,17 @@ pub(super) async fn propose(
 ) -> Result<(Report, Option<Goal>), CliError> {
     let (mut node, mut others) = nodes.best_and_others(context).await?;
     let mut plan = Plan::new(&node, &others, action.clone(), options.force)?;
-    if node.view.protocol < action.protocol() && plan.changes {
-        if !nodes.is_local() || options.from.is_some() {
-            return Err(needs_version(
-                action.protocol(),
-                &node.view,
-                &context.command("chain upgrade --from KEY"),
-            ));
+    let may_upgrade = nodes.is_local() && options.from.is_none();
+    let needed = if may_upgrade { advised_protocol(&action, &node.view) } else { action.protocol() };
+    if node.view.protocol < needed && plan.changes {
+        if !may_upgrade {
+            return Err(needs_version(needed, &node.view, &context.command("chain upgrade --from KEY")));
         }
         if options.dry_run {
-            let protocol = common_protocol(&node.view).max(action.protocol());
+            let protocol = common_protocol(&node.view).max(needed);
             plan.notes.push(format!("The network is first upgraded to protocol version {protocol}."));
         } else {
-            upgrade(nodes, action.protocol(), options.timeout, context).await?;
+            upgrade(nodes, needed, options.timeout, context).await?;
             (node, others) = nodes.best_and_others(context).await?;
             plan = Plan::new(&node, &others, action, options.force)?;
         }
@@ -194,6 +192,17 @@ pub(super) async fn propose(
         return Ok((Report::new(Status::Planned, plan), None));
     }
     approve(nodes, &node, plan, options, context).await
+}
+
+/// The version that an action needs, or a later one that makes it safe, if the validators support that.
+fn advised_protocol(action: &Action, view: &MembershipView) -> u32 {
+    let is_recovered = view.root_recoveries.as_ref().is_some_and(|it| !it.is_empty());
+    let may_reuse_number = is_recovered && matches!(action, Action::AddShard { .. });
+    if may_reuse_number && common_protocol(view) >= REPAIRS_PROTOCOL {
+        REPAIRS_PROTOCOL
+    } else {
+        action.protocol()
+    }
 }
 
 /// The error for a network whose protocol version is too old for a command.

@@ -261,10 +261,9 @@ async fn rotation_rejoin_and_recovery_work_through_signers() {
     assert!(epoch(signer_status(&mut testnet, "n3").await) > before);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_shard_that_takes_the_number_of_a_dropped_one_can_be_recovered() {
-    let slot = Slot::take();
-    let (mut testnet, _) = Testnet::up(&slot, &["--signers", "--protocol", "latest"]).await;
+/// A network at protocol version 6 whose signers have signed for a shard that a recovery has dropped.
+async fn with_dropped_shard(slot: &Slot) -> Testnet {
+    let (mut testnet, _) = Testnet::up(slot, &["--signers", "--protocol", "6"]).await;
     let homes: Vec<_> = testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
     let snapshot = testnet.path("backup.snapshot");
     succeed(&mut testnet, &format!("snapshot create --home {} --out {}", text(&homes[0]), text(&snapshot)))
@@ -280,8 +279,29 @@ async fn a_shard_that_takes_the_number_of_a_dropped_one_can_be_recovered() {
     }
     succeed(&mut testnet, "testnet start n0 n1 n2 n3").await;
     succeed(&mut testnet, "chain recover --all").await;
+    testnet
+}
 
-    let adding = testnet.command(&["shard", "add"]).spawn().unwrap();
+#[tokio::test(flavor = "multi_thread")]
+async fn signers_accept_a_shard_that_takes_the_number_of_a_dropped_one() {
+    let slot = Slot::take();
+    let mut testnet = with_dropped_shard(&slot).await;
+    succeed(&mut testnet, "shard add").await;
+    for node in testnet.names() {
+        testnet.ready(&node).await;
+    }
+    let shard = testnet.client("n0").membership().await.unwrap().groups.pop().unwrap();
+    let first = witan_types::generation::first_epoch(shard.generation);
+    assert_eq!((shard.epoch, shard.epoch_gaps), (first, vec![vec![witan_types::Epoch(0), first]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shard_that_takes_the_number_of_a_dropped_one_can_be_recovered() {
+    let slot = Slot::take();
+    let mut testnet = with_dropped_shard(&slot).await;
+    // With `--from`, the command leaves the protocol version alone.
+    succeed(&mut testnet, "shard add --from 0").await;
+    let adding = testnet.command(&["shard", "add", "--from", "1"]).spawn().unwrap();
     until("the new shard has no quorum", async || {
         satisfying(testnet.client("n0").health().await?, |it| {
             it.reasons.contains(&"GROUP_WITHOUT_QUORUM".into())

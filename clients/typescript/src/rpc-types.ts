@@ -936,7 +936,7 @@ export type GroupMembership = {
   engine: EngineKind;
   /** Its latest epoch. */
   epoch: Epoch;
-  /** The gaps that recoveries left in its epoch numbers: the epochs before and after each, in ascending order. */
+  /** The gaps that recoveries left in its epoch numbers: the epochs before (or 0) and after each, ascending. */
   epochGaps?: Epoch[][];
   /** That epoch's generation, or 0 if no recovery has started one. */
   generation: number;

@@ -17,7 +17,7 @@ use crate::tables::channels::Channels;
 use crate::tables::configuration::ActiveConfiguration;
 use crate::tables::epochs::Epochs;
 use crate::tables::ownership::Ownership;
-use witan_types::{Action, Epoch, GroupId};
+use witan_types::{Action, GroupId};
 
 /// A shard's side: it follows the root group's configuration, and the starts and retirements of shards.
 pub(super) struct Shard<'a> {
@@ -66,7 +66,7 @@ impl Shard<'_> {
 
     /// Tells new shards this group's epoch, which may have changed since the root group set their fences.
     fn on_shards(&mut self, shards: ShardList) {
-        if self.epochs.terms().epoch() > Epoch(1) {
+        if !self.epochs.is_first() {
             let (base, known) = (self.epochs.base(), self.configuration.shards());
             let added = shards.0.iter().filter(|shard| **shard != self.group.id && !known.contains(shard));
             self.channels.broadcast(added, &Message::Opened { base: (base.height, base.id()) });

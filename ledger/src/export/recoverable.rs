@@ -90,6 +90,7 @@ impl RecoveryCheck {
 /// If one depends on a later block of the other, or a recovery has discarded the block.
 pub fn check_head(directory: &Directory, head: &Header) -> Result<(), CutError> {
     let Header { group, epoch, height, .. } = *head;
+    let epoch = if height == 0 { directory.first_epoch(group) } else { epoch };
     directory.epoch(group, epoch).ok_or(CutError::Ahead(group, GroupId::ROOT))?;
     match directory.last_kept(group, epoch) {
         Some(kept) if height > kept => Err(CutError::Discarded(group)),

@@ -38,6 +38,8 @@ pub(crate) enum Rule {
     ThreePhase,
     /// A move's deadlines scale with the base timeout.
     ScaledMoves,
+    /// A shard that is added after a recovery of the root group starts in that generation's epochs.
+    FreshEpochs,
 }
 
 impl Rule {
@@ -53,7 +55,7 @@ impl Rule {
             Rule::Contracts => CONTRACTS_PROTOCOL,
             Rule::Force => FORCE_PROTOCOL,
             Rule::ThreePhase => THREE_PHASE_PROTOCOL,
-            Rule::ScaledMoves => REPAIRS_PROTOCOL,
+            Rule::ScaledMoves | Rule::FreshEpochs => REPAIRS_PROTOCOL,
         }
     }
 

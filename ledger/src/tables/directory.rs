@@ -220,7 +220,13 @@ impl Directory {
     /// For a shard that was added after genesis: the terms of its first epoch, and the other groups' epochs at that time.
     pub fn founding(&self, group: GroupId) -> Option<(Terms, &[(GroupId, Epoch)])> {
         let fences = self.shard(group).map(|shard| shard.fences.as_slice()).filter(|it| !it.is_empty())?;
-        Some((self.founding_terms(self.epoch(group, Epoch(1))?.record.clone()), fences))
+        Some((self.founding_terms(self.epochs(group).next()?.clone()), fences))
+    }
+
+    /// The number of a group's first epoch. It is above 1 only for a shard that was added after a recovery of the root
+    /// group, from protocol version 7. The base block, which nobody seals, names epoch 1 even then.
+    pub fn first_epoch(&self, group: GroupId) -> Epoch {
+        self.epochs(group).next().map_or(Epoch(1), |record| record.epoch)
     }
 
     /// The terms of an added shard's first epoch.

@@ -34,6 +34,7 @@ impl Wire for OwnGeneration {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Epochs {
     own: OwnEpoch,
+    first: Epoch,
     generation: u32,
     changes: Records,
 }
@@ -44,7 +45,7 @@ impl Epochs {
         let listed = listed.unwrap_or_else(|| GenesisGroup::of_all(group, EngineKind::HotStuff));
         let terms = Terms::of_genesis(genesis, EpochRecord::of_genesis(genesis, &listed));
         let own = OwnEpoch { terms, base: genesis.base_header(group), next: None };
-        Epochs { own, generation: 0, changes: Records::default() }
+        Epochs { own, first: Epoch(1), generation: 0, changes: Records::default() }
     }
 
     /// The terms of the latest block's epoch.
@@ -60,6 +61,11 @@ impl Epochs {
     /// The terms of the next block's epoch, if the latest block has ended this one.
     pub(crate) fn next(&self) -> Option<&Terms> {
         self.own.next.as_ref()
+    }
+
+    /// Whether the latest block is of the group's first epoch.
+    pub(crate) fn is_first(&self) -> bool {
+        self.own.terms.epoch() == self.first
     }
 
     pub(crate) fn protocol(&self) -> u32 {
@@ -105,6 +111,7 @@ impl Epochs {
 
     /// Takes the first terms of a shard that was added after genesis. They never change, so they need no record.
     pub(crate) fn found(&mut self, terms: Terms) {
+        self.first = terms.epoch();
         if self.own.terms.epoch() == Epoch(1) {
             self.own.terms = terms;
         }

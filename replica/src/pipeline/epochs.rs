@@ -30,6 +30,11 @@ impl<S: Store> Pipeline<S> {
             || self.sealing.is_dropped(self.cx.ledger.tip().height.saturating_add(1))
     }
 
+    pub(super) fn is_in_first_epoch(&self) -> bool {
+        let instance = self.cx.members.instance();
+        instance.epoch == self.cx.directory.first_epoch(instance.group)
+    }
+
     /// Whether this node follows the group closely enough to vote in it.
     pub(crate) fn is_caught_up(&self, now: Now) -> bool {
         let elsewhere = self.cx.peers.sealed_elsewhere(&self.cx.members);
@@ -79,8 +84,8 @@ impl<S: Store> Pipeline<S> {
 
     /// Adopts a sealed view. A member that it removes becomes a follower, and passes its transactions on.
     pub(crate) fn set_view(&mut self, step: &mut Step, view: View) {
-        // A view of epoch 1 changes only after all members have promised, so a member without records has lost them.
-        if self.screening.blocks_engine() && self.cx.members.instance().epoch == Epoch(1) {
+        // A first epoch's view changes only after all members have promised, so one without records has lost them.
+        if self.screening.blocks_engine() && self.is_in_first_epoch() {
             self.fail_screening(step, self.sealed());
         }
         self.cx.members.set_view(view);

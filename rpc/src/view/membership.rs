@@ -121,7 +121,7 @@ pub struct GroupMembership {
     /// The height of the block that the epoch follows, if a recovery imposed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered_at: Option<Height>,
-    /// The gaps that recoveries left in its epoch numbers: the epochs before and after each, in ascending order.
+    /// The gaps that recoveries left in its epoch numbers: the epochs before (or 0) and after each, ascending.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub epoch_gaps: Vec<Vec<Epoch>>,
     /// The validators that a primary-backup shard may recruit, if operators have limited them.

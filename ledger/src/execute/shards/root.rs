@@ -3,6 +3,7 @@
 use crate::model::configuration::EpochRecord;
 use crate::model::messages::Message;
 use crate::model::messages::shards::{SIGNERS_PER_PAGE, ShardMessage};
+use crate::model::rules::Rule;
 use crate::model::runs::Owners;
 use crate::tables::access::Access;
 use crate::tables::channels::Channels;
@@ -10,7 +11,7 @@ use crate::tables::configuration::ActiveConfiguration;
 use crate::tables::directory::registry::Registry;
 use crate::tables::directory::shards::ShardStage;
 use crate::tables::epochs::Epochs;
-use witan_types::{Account, Action, Epoch, GroupId, PublicKey};
+use witan_types::{Account, Action, Epoch, GroupId, PublicKey, generation};
 
 /// An upper bound on the encoded size of a page of signers.
 const PAGE_BYTES: usize = 64 + 37 * SIGNERS_PER_PAGE;
@@ -31,12 +32,23 @@ impl RootShards<'_> {
         let members = directory.roster().members(group).cloned().collect();
         let shards = directory.groups().skip(1).map(|(shard, entry)| (shard, entry.epoch));
         let fences = std::iter::once((GroupId::ROOT, self.epochs.terms().epoch())).chain(shards).collect();
-        let first = EpochRecord { group, epoch: Epoch(1), engine, members, closed: None };
+        let first = EpochRecord { group, epoch: self.first_epoch(), engine, members, closed: None };
         self.registry.add_shard(first, self.epochs.protocol(), fences);
         let shards = self.registry.directory().staying();
         self.channels.broadcast(&shards.0, &Message::Shard(ShardMessage::Shards(shards.clone())));
         self.configuration.set_shards(shards);
         self.send_configuration(group);
+    }
+
+    /// A recovery may have dropped a shard with the same number and keys, whose signatures must not count for the new one.
+    fn first_epoch(&self) -> Epoch {
+        let is_recovered = self.registry.directory().recoveries(GroupId::ROOT, Epoch(0)).next().is_some();
+        if is_recovered && self.epochs.has(Rule::FreshEpochs) {
+            // A recovery before protocol version 6 has no generation.
+            generation::first_epoch(self.epochs.generation().max(1))
+        } else {
+            Epoch(1)
+        }
     }
 
     fn send_configuration(&mut self, group: GroupId) {

@@ -149,10 +149,14 @@ impl Directory {
         self.cut_by(id, epoch).map(|recovery| recovery.height)
     }
 
-    /// Whether a recovery has dropped a block, or its whole epoch.
+    /// Whether a recovery has dropped a block, its whole epoch, or its shard, whose number another has taken.
     pub fn is_dropped(&self, outcome: &Outcome) -> bool {
-        self.last_kept(outcome.group, outcome.epoch)
-            .is_some_and(|last| outcome.height > last || self.epoch(outcome.group, outcome.epoch).is_none())
+        let Outcome { group, epoch, height, .. } = *outcome;
+        if epoch < self.first_epoch(group) {
+            // Both shards have the same base block.
+            return height > 0;
+        }
+        self.last_kept(group, epoch).is_some_and(|last| height > last || self.epoch(group, epoch).is_none())
     }
 
     /// The generation of a group's latest epoch.

@@ -10,6 +10,8 @@ use witan_types::{Epoch, GroupId, Height, Key, NodeId, Outcome, Seal};
 /// The epochs of one group, as honest nodes have executed them.
 #[derive(Debug, Default)]
 pub(crate) struct EpochChecker {
+    /// The first epoch of an added shard.
+    founded: Option<Epoch>,
     /// The terms of each epoch that the root group has ordered.
     terms: BTreeMap<Epoch, Terms>,
     /// The height of the block before each epoch but the first.
@@ -37,9 +39,18 @@ pub(crate) struct Channel {
 }
 
 impl EpochChecker {
+    fn first(&self) -> Epoch {
+        self.founded.unwrap_or(Epoch(1))
+    }
+
+    /// The height of the block before the second epoch, if it has been executed.
+    pub(crate) fn end_of_first(&self) -> Option<Height> {
+        self.base(Epoch(self.first().0 + 1))
+    }
+
     /// The epoch of the newest block.
     pub(crate) fn running(&self) -> Epoch {
-        self.newest.map_or(Epoch(1), |(_, epoch)| epoch)
+        self.newest.map_or(Epoch(1), |(_, epoch)| epoch).max(self.first())
     }
 
     pub(crate) fn terms(&self, epoch: Epoch) -> Option<&Terms> {
@@ -48,7 +59,7 @@ impl EpochChecker {
 
     /// The height of the block before an epoch's first, if it has been executed.
     pub(crate) fn base(&self, epoch: Epoch) -> Option<Height> {
-        if epoch <= Epoch(1) { Some(0) } else { self.bases.get(&epoch).copied() }
+        if epoch <= self.first() { Some(0) } else { self.bases.get(&epoch).copied() }
     }
 
     pub(crate) fn channel(&self, source: GroupId) -> Channel {
@@ -61,9 +72,10 @@ impl EpochChecker {
         opened.clone().zip(opened.skip(1)).filter(|(before, after)| differ(before, after)).count() as u64
     }
 
-    /// Records the terms of epoch 1, unless they are known.
+    /// Records the terms of an added shard's first epoch, unless they are known.
     pub(crate) fn founded(&mut self, terms: Terms) {
-        self.terms.entry(Epoch(1)).or_insert(terms);
+        self.founded = Some(terms.epoch());
+        self.terms.entry(terms.epoch()).or_insert(terms);
     }
 
     /// Records the group's latest terms, and checks that the change before them has completed.
@@ -79,7 +91,8 @@ impl EpochChecker {
     /// Checks that a block belongs to the epoch that covers its height.
     pub(crate) fn check_block(&self, node: usize, outcome: &Outcome) -> CheckResult {
         let Outcome { epoch, height, .. } = *outcome;
-        let covering = self.bases.iter().rfind(|(_, base)| **base < height).map_or(Epoch(1), |(it, _)| *it);
+        let first = if height == 0 { Epoch(1) } else { self.first() };
+        let covering = self.bases.iter().rfind(|(_, base)| **base < height).map_or(first, |(it, _)| *it);
         ensure(Promise::Epochs, epoch == covering, || {
             format!(
                 "node {node} executed block {height} in epoch {epoch}, but the closing blocks are {:?}",
@@ -144,7 +157,7 @@ impl EpochChecker {
         ensure(Promise::Epochs, seats.any(|(member, _)| member.validator.node == id), || {
             format!("node {node} signed in epoch {epoch}, of which it is not a member")
         })?;
-        let is_excused = epoch == Epoch(1) && self.unmarked.contains(&node);
+        let is_excused = epoch == self.first() && self.unmarked.contains(&node);
         ensure(Promise::Epochs, is_excused || self.lost.get(&node).is_none_or(|lost| epoch > *lost), || {
             format!("node {node} signed in epoch {epoch} after losing its records of that epoch")
         })
@@ -179,7 +192,8 @@ impl EpochChecker {
 
     /// Whether a recovery has dropped the block of this epoch at this height.
     pub(crate) fn is_dropped(&self, epoch: Epoch, height: Height) -> bool {
-        self.imposed.iter().any(|(later, base)| *later > epoch && *base < height)
+        (epoch < self.first() && height > 0)
+            || self.imposed.iter().any(|(later, base)| *later > epoch && *base < height)
     }
 
     /// Records that a node has lost all its consensus records.
@@ -191,7 +205,9 @@ impl EpochChecker {
     /// Records that a node has also lost its signing marker, and was restored to the block of `seal`. Unless it signed
     /// that seal, it looks like a founder that starts late from a snapshot. Such nodes are too few for a quorum.
     pub(crate) fn loses_marker(&mut self, (node, id): (usize, NodeId), seal: &Seal) {
-        let Some(terms) = self.terms(Epoch(1)).filter(|_| seal.outcome.epoch == Epoch(1)) else { return };
+        let Some(terms) = self.terms(self.first()).filter(|it| seal.outcome.epoch == it.epoch()) else {
+            return;
+        };
         let index = terms.seats().position(|(member, _)| member.validator.node == id);
         // Under primary-backup, any seal shows that every founder has signed.
         if !terms.record.engine.has_views() && seal.signatures.signers.iter().all(|it| Some(it.at()) != index)

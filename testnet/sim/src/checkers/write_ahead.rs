@@ -30,7 +30,7 @@ impl WriteAhead {
 
     /// Applies the writes and deletions that became durable.
     pub(crate) fn synced(&mut self, synced: &Synced, directory: &Directory) {
-        let (epoch, start) = synced.head.unwrap_or((Epoch(1), 0));
+        let (epoch, start) = synced.head.unwrap_or((directory.first_epoch(self.group), 0));
         if let Some(entry) = directory.epoch(self.group, epoch) {
             let durable = self.durable.entry(epoch).or_insert_with(|| adapter(entry.engine).disk());
             synced

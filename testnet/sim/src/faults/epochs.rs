@@ -183,13 +183,14 @@ impl World {
         let groups = self.live_groups();
         let (source, destination) = (self.random.pick(&groups)?, self.random.pick(&groups)?);
         let channel = self.checkers(destination).epochs.channel(source);
-        let retired =
-            Some(Epoch(1 + self.random.below(channel.heard.0 - 1))).filter(|it| *it < channel.heard)?;
+        let first = self.directory.first_epoch(source);
+        let offset = self.random.below(channel.heard.0.saturating_sub(first.0));
+        let retired = Some(Epoch(first.0 + offset)).filter(|it| *it < channel.heard)?;
         let contents =
             Contents { destination, first: channel.consumed, consumed: 0, messages: vec![vec![0xff]] };
         let envelope = self.seal_with_keys_of(source, retired, contents)?;
         // Nodes that have not seen the upgrade accept envelopes only from the source's first members.
-        let from = self.index_of(&self.directory.epoch(source, Epoch(1))?.members.first()?.node)?;
+        let from = self.index_of(&self.directory.epoch(source, first)?.members.first()?.node)?;
         let bytes = Message::Envelope(Arc::new(envelope)).bytes();
         let packet = Packet { from, group: destination, delivery: Delivery::OneWay, bytes };
         (0..self.scenario.all_nodes()).for_each(|to| self.transmit(to, 0, &packet));

@@ -293,7 +293,7 @@ impl World {
 
     /// Screening is the last defence, which only a backup without a signing marker needs, and only in the first epoch.
     fn check_failed_screening(&mut self, at: usize, group: GroupId, height: u64) {
-        let is_first_epoch = self.checkers(group).epochs.base(Epoch(2)).is_none_or(|last| height <= last);
+        let is_first_epoch = self.checkers(group).epochs.end_of_first().is_none_or(|last| height <= last);
         let is_expected = is_first_epoch && self.hosted(at, group).opened_unmarked;
         let promise = if self.scenario.has_epochs() { Promise::Epochs } else { Promise::NoPanic };
         let verdict = ensure(promise, is_expected, || {

@@ -24,7 +24,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use witan_ledger::Directory;
 use witan_ledger::shards::ShardStage;
-use witan_types::{Epoch, GroupId, SecretKey};
+use witan_types::{GroupId, SecretKey};
 
 /// The interval at which operators and owners act, in microseconds.
 const TICK_US: u64 = 200_000;
@@ -147,7 +147,7 @@ impl World {
         self.recoveries.phase = match std::mem::take(&mut self.recoveries.phase) {
             Phase::Outage(outage) => self.continue_outage(outage),
             scheduled @ Phase::Due { target: None } => scheduled,
-            _ if self.has_aftershock() || self.has_refused_shard() => {
+            _ if self.has_aftershock() => {
                 self.note("an epoch has started without a quorum of surviving members".into());
                 self.faults.end_all();
                 self.apply_faults();
@@ -223,19 +223,6 @@ impl World {
                 && self.checkers.get(&group).is_some_and(|chain| chain.agreement.newest() == 0);
             intact.count() < if needs_all { terms.logs.len() } else { self.survivors_needed(group) }
         })
-    }
-
-    /// Whether signers keep a new shard from starting, because they have signed for a dropped one of the same number.
-    fn has_refused_shard(&self) -> bool {
-        let is_new = |group: &GroupId| {
-            group.0 > self.scenario.shards
-                && self.directory.record(*group).is_some_and(|it| it.terms.epoch() == Epoch(1))
-        };
-        self.scenario.has_signers()
-            && self.live_groups().into_iter().filter(is_new).any(|group| {
-                let replicas: Vec<_> = self.honest().filter_map(|at| self.status(at, group)).collect();
-                replicas.iter().any(|it| it.is_refused) && replicas.iter().all(|it| it.sealed == 0)
-            })
     }
 
     /// Checks that all changes are complete, and that all nodes have caught up.

@@ -12,7 +12,7 @@ use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Directory, Member};
 use witan_replica::Message;
 use witan_replica::message::split_epoch;
-use witan_types::{Epoch, GroupId, Wire as _};
+use witan_types::{GroupId, Wire as _};
 
 impl World {
     /// Returns the directory that a node knows, which may lag behind the world's.
@@ -86,8 +86,7 @@ impl World {
             let chain = self.checkers(group);
             chain.seals.adopt(&directory);
             // The block that adds a shard may already order its second epoch.
-            let first = directory.founding(group).filter(|_| terms.epoch() > Epoch(1));
-            first.into_iter().for_each(|(first, _)| chain.epochs.founded(first));
+            directory.founding(group).into_iter().for_each(|(first, _)| chain.epochs.founded(first));
             let verdict = chain.epochs.ordered(terms).and(self.check_logs_stored(terms));
             self.record_group_result(group, verdict);
         }
@@ -236,7 +235,7 @@ impl World {
     pub(crate) fn has_left_first_epoch(&self) -> bool {
         let hosted = self.honest().filter_map(|at| self.nodes.get(at)).flat_map(|node| &node.groups);
         hosted.filter(|(group, _)| self.directory.group(**group).is_some()).all(|(group, it)| {
-            let base = self.checkers.get(group).and_then(|chain| chain.epochs.base(Epoch(2)));
+            let base = self.checkers.get(group).and_then(|chain| chain.epochs.end_of_first());
             base.is_some_and(|base| it.disk.durable_sealed_tip() > base)
         })
     }

@@ -14,7 +14,7 @@ use witan_rpc::view::{
     ValidatorEntry, ValidatorState,
 };
 use witan_types::genesis::GenesisValidator;
-use witan_types::{GroupId, Hash, Operators, Wire as _};
+use witan_types::{Epoch, GroupId, Hash, Operators, Wire as _};
 
 /// This node's part in a group, as clients see it.
 pub(crate) fn standing_of(status: &GroupStatus) -> Standing {
@@ -55,7 +55,7 @@ fn group_membership(directory: &Directory, latest: GroupReport) -> Option<GroupM
     let is_as_planned = roster.members(group).eq(&directory.seated(&record.terms).record.members)
         && roster.plan(group).is_some_and(|plan| plan.engine == latest.engine)
         && roster.protocol == latest.protocol;
-    let epochs = || directory.epochs(group).map(|it| it.epoch);
+    let epochs = || std::iter::once(Epoch(0)).chain(directory.epochs(group).map(|it| it.epoch));
     let gaps = epochs().zip(epochs().skip(1)).filter(|(before, after)| before.0.saturating_add(1) < after.0);
     Some(GroupMembership {
         group,

@@ -169,7 +169,8 @@ impl Diagnosis {
         let at = self.ledgers.point(group, at)?;
         let header = self.ledgers.store(group)?.header(at.height);
         let (directory, running) = (self.ledgers.directory(), &*view.status.epoch);
-        let entry = match header.map(|header| header.epoch).filter(|epoch| *epoch != running.epoch) {
+        let epoch = header.map(|it| if it.height == 0 { directory.first_epoch(group) } else { it.epoch });
+        let entry = match epoch.filter(|epoch| *epoch != running.epoch) {
             Some(epoch) => directory
                 .epoch(group, epoch)
                 .ok_or_else(|| RpcError::not_found(format!("epoch {epoch} of group {group}")))?,
