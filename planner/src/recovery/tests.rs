@@ -628,11 +628,6 @@ fn a_shard_is_not_recovered_alone_while_missing_members_of_another_may_know_more
     planned(alone(&network));
     network.latest(TWO).for_each(|it| it.starting = true);
     assert_eq!(alone(&network), refusal, "the running epoch may have other members");
-
-    let mut network = beside_a_shard_of(&["n3"]);
-    network.0.iter_mut().for_each(|it| it.roster.validators.truncate(3));
-    network.0.iter_mut().flat_map(|it| &mut it.roster.groups).for_each(|it| it.places.truncate(3));
-    planned(alone(&network));
 }
 
 #[test]
@@ -656,4 +651,83 @@ fn a_recovery_waits_for_a_current_copy_of_each_running_group() {
     planned(next(&network));
     network.replicas(ROOT).for_each(|it| it.is_current = false);
     assert!(waits(&network));
+}
+
+/// The roster no longer lists n3.
+fn after_removal(mut network: Network) -> Network {
+    network.0.iter_mut().for_each(|it| it.roster.validators.truncate(3));
+    network.0.iter_mut().flat_map(|it| &mut it.roster.groups).for_each(|it| it.places.truncate(3));
+    network
+}
+
+#[test]
+fn a_removed_validator_may_return_with_later_blocks_of_its_shard() {
+    let mut network = after_removal(beside_a_shard_of(&["n3"]));
+    let refusal = Refusal::Unwitnessed { group: ONE, other: TWO, members: "n3".into() };
+    assert_eq!(recover_group(&network.0, ONE, &request()), Err(refusal));
+    planned(recover_group(&network.0, ONE, &Request { force: true, ..request() }));
+    assert_eq!(planned(next(&network)).recovery.group, TWO);
+    network.latest(ONE).for_each(|it| it.members = vec!["n3".into()]);
+    let plan = planned(recover_group(&network.0, ONE, &request()));
+    assert!(says(&plan, "keep n3 stopped until group 2"), "one of the two has to go first");
+}
+
+#[test]
+fn survivors_witness_a_shard_whose_next_epoch_drops_a_removed_validator() {
+    let mut network = after_removal(beside_a_shard_of(&["n2"]));
+    network.latest(TWO).for_each(|it| (it.epoch, it.starting) = (Epoch(3), true));
+    assert!(matches!(recover_group(&network.0, ONE, &request()), Err(Refusal::Unwitnessed { .. })));
+    network.replica(2, TWO).standing = Standing::Voting;
+    planned(recover_group(&network.0, ONE, &request()));
+}
+
+fn exchanged(group: GroupId, count: u64) -> Channel {
+    Channel { group, sent: count, consumed: count, sealed_consumed: count, acknowledged: count, pending: 0 }
+}
+
+/// Shard 1 was recovered and runs. Shard 2 has a pending recovery from block 10, and n3 has returned with block 11.
+fn overtaken(late: Channel) -> Network {
+    let mut network = Network::four().losing(&[TWO]);
+    network.latest(ONE).for_each(|it| it.recovered_at = Some(5));
+    network.latest(TWO).for_each(|it| (it.epoch, it.starting, it.recovered_at) = (Epoch(3), true, Some(10)));
+    network.replicas(ONE).for_each(|it| it.channels = vec![exchanged(TWO, 3)]);
+    network.replicas(TWO).for_each(|it| it.channels = vec![exchanged(ONE, 3)]);
+    seal(&mut network, 3, TWO, 11);
+    (network.replica(3, TWO).abandoned, network.replica(3, TWO).channels) = (true, vec![late]);
+    network
+}
+
+#[track_caller]
+fn assert_needs_force(network: &Network) {
+    for step in [next(network), recover_group(&network.0, TWO, &request())] {
+        let refusal = step.unwrap_err().to_string();
+        assert!(refusal.contains("n3") && refusal.contains("a recovery of group 1 dropped"), "{refusal}");
+    }
+    let forced = recover_group(&network.0, TWO, &Request { force: true, ..request() });
+    assert_eq!(planned(forced).recovery.height, 11);
+}
+
+#[test]
+fn a_base_must_not_have_acted_on_blocks_that_another_recovery_dropped() {
+    let kept = exchanged(ONE, 3);
+    assert_eq!(planned(next(&overtaken(kept))).recovery.height, 11);
+    for late in
+        [Channel { consumed: 4, sealed_consumed: 4, ..kept }, Channel { sent: 4, acknowledged: 4, ..kept }]
+    {
+        let mut network = overtaken(late);
+        assert_needs_force(&network);
+        assert_eq!(planned(next(&network.clone().without("n3"))).recovery.height, 10);
+        network.latest(TWO).for_each(|it| (it.epoch, it.starting, it.recovered_at) = (Epoch(2), false, None));
+        network.replica(3, TWO).abandoned = false;
+        assert_needs_force(&network);
+    }
+}
+
+#[test]
+fn new_messages_of_a_recovered_shard_do_not_stand_in_for_dropped_ones() {
+    let mut network = overtaken(Channel { consumed: 4, sealed_consumed: 4, ..exchanged(ONE, 3) });
+    network.replicas(ONE).for_each(|it| it.channels[0].sent = 5);
+    assert_needs_force(&network);
+    network.latest(ONE).for_each(|it| it.recovered_at = None);
+    assert_eq!(planned(next(&network)).recovery.height, 11, "shard 1 has dropped nothing");
 }
