@@ -87,7 +87,7 @@ pub fn recover_group(reports: &[Report], group: GroupId, request: &Request) -> R
     }
     base::find(&group)?;
     let step = step(&group, request, None)?;
-    // A recovery of the root group removes every missing validator.
+    // No shard can be recovered before the root group.
     if group.id != GroupId::ROOT && !request.force {
         neighbours::require_witnesses(&group)?;
     }
@@ -188,6 +188,9 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
     }
     if let Some(other) = neighbours::lagging(group).filter(|_| !request.force) {
         return Ok(Step::Wait(format!("no responding node has caught up with group {other}")));
+    }
+    if !request.force {
+        base::require_kept_inputs(group, base::find(group)?)?;
     }
     if let Some(reason) = missing_signers(group, &plan.recovery).filter(|_| !request.force) {
         return Ok(Step::Wait(reason));

@@ -221,8 +221,7 @@ pub enum Refusal {
     #[error(
         "refused: group {other} has no quorum either, and its missing members ({members}) may have acted on \
          blocks of group {group} that no responding node holds. Dropping those could apply half a transaction. \
-         Start the members and name them with --rpc, or if they are lost for good, recover both groups with --all \
-         or run `witan validator remove` for each"
+         Start the members and name them with --rpc, or if they are lost for good, recover both groups with --all"
     )]
     Unwitnessed {
         /// The group.
@@ -231,6 +230,23 @@ pub enum Refusal {
         other: GroupId,
         /// The names of its missing members.
         members: String,
+    },
+    /// The recovery would keep a block that may depend on one that another group has dropped.
+    #[error(
+        "refused: the blocks of group {group} up to {height}, which {node} holds, may have acted on blocks that a \
+         recovery of group {other} dropped. Keeping them could apply half a transaction. Stop the nodes that \
+         returned with them and recover without those, or restore every node from one snapshot, without its \
+         data/consensus. --force keeps the blocks"
+    )]
+    DroppedInput {
+        /// The group.
+        group: GroupId,
+        /// The height of its highest sealed block.
+        height: Height,
+        /// The group that was recovered earlier.
+        other: GroupId,
+        /// A node that holds the block.
+        node: String,
     },
 }
 

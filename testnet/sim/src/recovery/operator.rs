@@ -300,7 +300,10 @@ impl World {
                     self.approve(Action::SetMembers { group, places });
                 }
             }
-            Refusal::InconsistentCut { .. } | Refusal::Incomplete(_) | Refusal::NoMembers(_)
+            Refusal::InconsistentCut { .. }
+            | Refusal::DroppedInput { .. }
+            | Refusal::Incomplete(_)
+            | Refusal::NoMembers(_)
                 if !outage.is_consistent =>
             {
                 self.recoveries.counts.refused_cuts +=
