@@ -7,13 +7,13 @@
 use super::{Action, Host};
 use crate::event::{Class, Effects, FailureReport, Now};
 use crate::message::Message;
-use crate::peers::LARGE_GROUP_SILENCE;
+use crate::peers::{HEARTBEAT, LARGE_GROUP_BEATS, LARGE_GROUP_SILENCE};
 use crate::verify::VerifiedMessage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_ledger::{Directory, Origin};
-use witan_types::{GroupId, IdentifiedTransaction, NodeId};
+use witan_types::{Committee, GroupId, IdentifiedTransaction, NodeId};
 
 #[derive(Debug, Default)]
 pub(super) struct FailureReports {
@@ -79,6 +79,16 @@ impl FailureReports {
             >= root.committee.quorum()
             || members().filter_map(|node| self.contacts.get(node)).any(vouches)
     }
+
+    /// Whether the heartbeats of the root group's `members` are overdue. An idle group sends nothing else, and their
+    /// interval may be several base timeouts, after which the healthy backups would report a silent primary.
+    fn misses_heartbeats(&self, now: Duration, own: NodeId, members: &[NodeId], root: &Committee) -> bool {
+        let interval = if root.is_large() { HEARTBEAT * LARGE_GROUP_BEATS } else { HEARTBEAT };
+        let is_recent = |it: &Contact| now.saturating_sub(it.heard) <= interval + HEARTBEAT / 2;
+        let heard =
+            members.iter().filter(|node| **node == own || self.contacts.get(*node).is_some_and(is_recent));
+        heard.count() < root.quorum()
+    }
 }
 
 impl<R> Host<R> {
@@ -98,6 +108,13 @@ impl<R> Host<R> {
         if let Some(held) = self.reports.held.get(&shard)
             && !self.reports.may_report(held, self.node, &self.directory)
             && !held.report.suspects.iter().all(|node| self.reports.has_heard(node, held))
+            && let Some(root) = self.directory.group(GroupId::ROOT)
+            && self.reports.misses_heartbeats(
+                now,
+                self.node,
+                &self.directory.nodes(GroupId::ROOT),
+                &root.committee,
+            )
         {
             effects.send.retain(|message| message.class != Class::Consensus);
         }
@@ -117,5 +134,26 @@ impl<R> Host<R> {
         let mut held = self.reports.held.iter();
         held.find(|(_, held)| self.reports.may_report(held, self.node, &self.directory))
             .map(|(shard, _)| *shard)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use witan_types::{EngineKind, Hash, PublicKey};
+
+    #[test]
+    fn a_node_is_not_cut_off_between_two_heartbeats_of_the_root_group() {
+        let node = |number: u8| NodeId(Hash([number; 32]));
+        for (size, interval_ms) in [(4, 1_000), (16, 3_000)] {
+            let members: Vec<NodeId> = (0..size).map(node).collect();
+            let root = Committee::new(vec![PublicKey([0; 32]); members.len()], EngineKind::HotStuff.faults());
+            let contacts = members.iter().map(|it| (*it, Contact { heard: Duration::ZERO, vouched: None }));
+            let reports = FailureReports { contacts: contacts.collect(), held: BTreeMap::new() };
+            for own in [node(0), node(99)] {
+                let misses = |ms| reports.misses_heartbeats(Duration::from_millis(ms), own, &members, &root);
+                assert!(!misses(interval_ms + 100) && misses(interval_ms + 600));
+            }
+        }
     }
 }
