@@ -34,6 +34,9 @@ pub(crate) struct Global {
     /// Whether `rpc` stands on the command line: `witan testnet env` leaves a node in WITAN_RPC that nobody chose
     #[arg(skip)]
     pub(crate) rpc_is_typed: bool,
+    /// The long names of the flags on the command line
+    #[arg(skip)]
+    pub(crate) typed: Vec<String>,
     /// File with the bearer token, for nodes that require one
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_TOKEN_FILE", hide_env_values = true)]
     #[arg(help_heading = CONNECTION)]
@@ -58,6 +61,7 @@ pub(crate) struct Context {
     pub(crate) output: Output,
     rpc: Vec<String>,
     rpc_is_typed: bool,
+    typed: Vec<String>,
     rpc_token: ReadOnce<String>,
     rpc_ca: ReadOnce<TrustRoots>,
     dir: PathBuf,
@@ -68,10 +72,15 @@ pub(crate) struct Context {
 
 impl Context {
     pub(crate) fn new(global: Global) -> Context {
-        let Global { json, rpc, rpc_is_typed, rpc_token, rpc_ca, dir, name } = global;
+        let Global { json, rpc, rpc_is_typed, typed, rpc_token, rpc_ca, dir, name } = global;
         let (output, is_told) = (Output::new(json), OnceLock::new());
         let (rpc_token, rpc_ca) = (ReadOnce::new(rpc_token), ReadOnce::new(rpc_ca));
-        Context { output, rpc, rpc_is_typed, rpc_token, rpc_ca, dir, name, is_told }
+        Context { output, rpc, rpc_is_typed, typed, rpc_token, rpc_ca, dir, name, is_told }
+    }
+
+    /// Whether the flag with this long name is on the command line. Only defaults adapt to a network.
+    pub(crate) fn is_typed(&self, flag: &str) -> bool {
+        self.typed.iter().any(|it| it == flag)
     }
 
     /// The context of the local network with the same name in another folder, which needs no credentials.
@@ -81,6 +90,7 @@ impl Context {
             json,
             rpc: Vec::new(),
             rpc_is_typed: false,
+            typed: self.typed.clone(),
             rpc_token: None,
             rpc_ca: None,
             dir,

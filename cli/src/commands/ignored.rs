@@ -133,7 +133,7 @@ pub(super) fn flags(root: &Command, matches: &ArgMatches) -> Vec<String> {
 }
 
 /// Returns the words of the chosen command, and the flags on the command line.
-fn typed_flags<'a>(mut command: &'a Command, mut matches: &ArgMatches) -> (String, Vec<&'a Arg>) {
+pub(super) fn typed_flags<'a>(mut command: &'a Command, mut matches: &ArgMatches) -> (String, Vec<&'a Arg>) {
     let (mut words, mut typed) = (Vec::new(), Vec::new());
     loop {
         let is_typed =

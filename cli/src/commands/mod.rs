@@ -122,6 +122,8 @@ impl Cli {
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");
+        let (_, flags) = ignored::typed_flags(&command, &matches);
+        cli.global.typed = flags.iter().filter_map(|arg| arg.get_long()).map(str::to_owned).collect();
         // `witan testnet env` leaves a node of one network in WITAN_RPC: whoever names another network means that one.
         if !typed("rpc") && (typed("name") || typed("dir")) {
             cli.global.rpc.clear();

@@ -150,3 +150,16 @@ fn a_wrong_command_line_is_told_as_json_if_it_asks_for_that() {
     assert!(!asks("witan tx put x --help --json").0, "help is no error");
     assert!(!asks("witan tx put x y z -- --json").0, "a word, and no option");
 }
+
+#[test]
+fn a_typed_flag_differs_from_its_default() {
+    for (line, flag, value) in
+        [("witan tx put x y", "expires", "60s"), ("witan chain recover", "timeout", "5m")]
+    {
+        let is_typed = |line: &str| {
+            let cli = Cli::read(line.split(' ').map(OsString::from)).unwrap();
+            crate::context::Context::new(cli.global).is_typed(flag)
+        };
+        assert!(!is_typed(line) && is_typed(&format!("{line} --{flag} {value}")), "{line}");
+    }
+}

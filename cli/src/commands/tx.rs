@@ -27,6 +27,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use witan_proofs::epochs_of;
 use witan_rpc::{TransactionResult, TransactionState, TxStatusView, Wait};
+use witan_types::genesis::Parameters;
 use witan_types::{Check, Key, Op, Transaction, TxId};
 
 const EXAMPLE: &str = "\
@@ -210,7 +211,7 @@ pub(crate) struct Options {
     /// Protocol for a transaction that spans shards [default: two-phase, or that of --file]
     #[arg(long, global = true, value_name = "PROTOCOL")]
     commit: Option<Commit>,
-    /// Time until the transaction expires; the default is shortened if the network allows less
+    /// Time until the transaction expires; the default adapts to the network's timeouts and limit
     #[arg(long, global = true, default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     expires: Duration,
     /// Stage to wait for
@@ -255,6 +256,12 @@ impl From<WaitFor> for Wait {
             WaitFor::Applied => Wait::Applied,
         }
     }
+}
+
+/// The lifetime of a new transaction. The default grows on a slow network.
+fn expiry(expires: Duration, is_typed: bool, parameters: &Parameters) -> Result<Duration, CliError> {
+    let allowed = expiry_within(expires, Duration::from_millis(parameters.max_tx_lifetime_ms))?;
+    Ok(if is_typed { allowed } else { allowed.max(parameters.lifetime(expires)) })
 }
 
 fn expiry_within(expires: Duration, lifetime: Duration) -> Result<Duration, CliError> {

@@ -32,6 +32,7 @@ pub(crate) fn context(dir: &Path, rpc: Option<&str>, rpc_is_typed: bool) -> Cont
         json: false,
         rpc: rpc.into_iter().map(str::to_owned).collect(),
         rpc_is_typed,
+        typed: Vec::new(),
         rpc_token: None,
         rpc_ca: None,
         dir: dir.to_owned(),

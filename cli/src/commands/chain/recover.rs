@@ -11,11 +11,12 @@ use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
 use survey::Survey;
 use witan_planner::{RecoveryPlan, Refusal, Request, Step};
 use witan_types::action::GENERATIONS_PROTOCOL;
-use witan_types::genesis::GenesisValidator;
+use witan_types::genesis::{GenesisValidator, Parameters};
 use witan_types::{Action, EngineKind, Epoch, GroupId};
 
 pub(super) const EXAMPLE: &str = "\
@@ -84,7 +85,8 @@ pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result
         force: args.options.force,
         ..Request::default()
     };
-    let session = Session { args, request, nodes, context, started: Instant::now() };
+    let session =
+        Session { args, request, nodes, context, started: Instant::now(), parameters: OnceLock::new() };
     if session.args.all {
         return all::run(&session).await;
     }
@@ -100,13 +102,16 @@ struct Session<'a> {
     nodes: Nodes,
     context: &'a Context,
     started: Instant,
+    /// The parameters of genesis, from the first survey.
+    parameters: OnceLock<Parameters>,
 }
 
 impl Session<'_> {
     async fn recover_group(&self, group: GroupId) -> Result<Report, CliError> {
-        let (options, mut waiting) = (&self.args.options, Waiting::start());
+        let mut waiting = Waiting::start();
         loop {
             let survey = self.survey().await?;
+            let options = self.options();
             let step = witan_planner::recover_group(&survey.reports, group, &survey.request);
             if matches!(step, Err(Refusal::HasQuorum { .. })) && !self.confirm_quorums(&survey).await {
                 continue;
@@ -141,6 +146,20 @@ impl Session<'_> {
         }
     }
 
+    /// Lengthens a wait for blocks on a slow network.
+    fn scale(&self, wait: Duration) -> Duration {
+        self.parameters.get().map_or(wait, |it| it.scale(wait))
+    }
+
+    /// The approval options, with the default timeout scaled.
+    fn options(&self) -> Options {
+        let mut options = self.args.options.clone();
+        if !self.context.is_typed("timeout") {
+            options.timeout = self.scale(options.timeout);
+        }
+        options
+    }
+
     /// Whether the command signs for all operators of a local network.
     fn signs_for_all(&self) -> bool {
         self.nodes.is_local() && self.args.options.from.is_none()
@@ -157,7 +176,7 @@ impl Session<'_> {
     }
 
     async fn pause(&self, waiting: &mut Waiting, reason: &str) -> Result<(), CliError> {
-        let timeout = self.args.options.timeout;
+        let timeout = self.options().timeout;
         if waiting.exceeds(timeout) {
             return Err(CliError::failed(format!(
                 "the recovery is not complete after {} s: {reason}. Run `{}`, and then this command again",
@@ -192,7 +211,7 @@ impl Session<'_> {
         if planned.recovery.group == GroupId::ROOT {
             self.certify(survey, plan, &planned).await
         } else {
-            governance::approve(&self.nodes, &survey.best, plan, &self.args.options, self.context).await
+            governance::approve(&self.nodes, &survey.best, plan, &self.options(), self.context).await
         }
     }
 
@@ -206,12 +225,12 @@ impl Session<'_> {
         {
             self.detect_late_seals(survey, recovery).await?;
         }
-        governance::complete(&self.nodes, (report, goal), &self.args.options, self.context).await
+        governance::complete(&self.nodes, (report, goal), &self.options(), self.context).await
     }
 
     /// Approves the upgrade that a shard's recovery needs. A local network does that without a report, like other commands.
     async fn upgrade(&self) -> Result<Option<Report>, CliError> {
-        let (options, action) = (&self.args.options, Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
+        let (options, action) = (&self.options(), Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
         if self.signs_for_all() && !options.dry_run {
             return governance::upgrade(&self.nodes, GENERATIONS_PROTOCOL, options.timeout, self.context)
                 .await

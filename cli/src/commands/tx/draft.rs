@@ -1,7 +1,7 @@
 //! A transaction from its first op to its reported outcome: estimates, signature, and submission or dry run.
 
 use super::approve::Standing;
-use super::{FIRST_ACCOUNT, Options, Summary, check, dry_run, estimate, expiry_within, report};
+use super::{FIRST_ACCOUNT, Options, Summary, check, dry_run, estimate, expiry, report};
 use crate::commands::contact::Contact;
 use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::remote::failed;
@@ -41,8 +41,8 @@ impl Draft {
         let key = signer::find(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context)?;
         let contact = Contact::find(context)?;
         let genesis = contact.node().genesis().await.map_err(failed)?;
-        let lifetime = Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms);
-        let expires = expiry_within(options.expires, lifetime)?;
+        let parameters = &genesis.genesis.parameters;
+        let expires = expiry(options.expires, context.is_typed("expires"), parameters)?;
         let expires_ms = u64::try_from(expires.as_millis()).unwrap_or(u64::MAX);
         let transaction = Transaction {
             chain: genesis.chain,
@@ -52,7 +52,6 @@ impl Draft {
             checks: Vec::new(),
             ops: Vec::new(),
         };
-        let parameters = &genesis.genesis.parameters;
         let timeout = expires.saturating_add(parameters.scale(GRACE)).min(parameters.scale(LONGEST_WAIT));
         Ok(Draft { transaction, open_withdrawals: Vec::new(), change: None, contact, key, timeout })
     }

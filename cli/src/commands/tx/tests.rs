@@ -224,3 +224,17 @@ fn a_file_may_leave_fuel_and_withdrawals_to_the_estimate() {
     let error = ops_from_json(wrong, &frame(), false).unwrap_err();
     assert!(error.contains("ops[1].input: the input starts with 0x"), "{error}");
 }
+
+#[test]
+fn only_the_default_expiry_grows_on_a_slow_network() {
+    for (base_timeout_ms, max_tx_lifetime_ms, expected) in [
+        (1_000, 90_000, [60, 60]),
+        (1_000, 10_000, [5, 5]),
+        (20_000, 320_000, [160, 60]),
+        (2_000, 600_000, [120, 60]),
+    ] {
+        let parameters = Parameters { base_timeout_ms, max_tx_lifetime_ms, ..Parameters::default() };
+        let seconds = |is_typed| expiry(DEFAULT_EXPIRY, is_typed, &parameters).unwrap().as_secs();
+        assert_eq!([false, true].map(seconds), expected);
+    }
+}

@@ -11,7 +11,7 @@ use witan_rpc::ClientError;
 use witan_rpc::parameter::{At, TransactionDetail};
 use witan_types::{GroupId, Recovery};
 
-/// The longest wait for all nodes to leave the old epoch.
+/// The longest wait for all nodes to leave the old epoch, under the default parameters.
 const UPTAKE_TIME: Duration = Duration::from_secs(5);
 
 impl Survey {
@@ -62,7 +62,7 @@ impl Session<'_> {
                     late.push(format!("{} up to block {last}", node.name));
                 }
             }
-            if pending.is_empty() || waiting.exceeds(UPTAKE_TIME) {
+            if pending.is_empty() || waiting.exceeds(self.scale(UPTAKE_TIME)) {
                 break;
             }
             waiting.pause("the nodes are entering the new epoch", self.context).await;

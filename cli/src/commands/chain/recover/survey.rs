@@ -62,6 +62,10 @@ impl Session<'_> {
             }
             waiting.pause("the nodes are starting", self.context).await;
         };
+        if self.parameters.get().is_none() {
+            let genesis = survey.best.client.genesis().await.map_err(failed)?;
+            self.parameters.get_or_init(|| genesis.genesis.parameters.clone());
+        }
         survey.request.proposed = if witan_planner::stalled_groups(&survey.reports).contains(&GroupId::ROOT) {
             let earlier = self.earlier_certificate()?;
             earlier.map(|it| Action::recover(it.certificate.recovery, it.generation)).into_iter().collect()
