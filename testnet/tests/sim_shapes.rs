@@ -1,12 +1,30 @@
 //! Simulated networks whose shape follows from the seed.
 
-use crate::common::{hold_every_promise, sample};
-use witan_testnet::sim::{Report, Scenario};
+use crate::common::{first_violation, hold_every_promise, sample};
+use witan_testnet::sim::{Epochs, Plan, Promise, Report, Scenario};
 
 #[test]
 fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
     let reports = hold_every_promise(sample((1..=23).map(Scenario::of_any_shape)));
     assert!(reports.iter().any(|it| it.reads.mirrored_changes > 0));
+}
+
+#[test]
+fn a_mutant_that_trusts_a_stale_copy_of_another_shard_is_caught() {
+    let report = first_violation("a recovery without witnesses", 1, |seed| {
+        let mut scenario = Scenario::of_any_shape(seed);
+        if let Plan::Epochs(epochs, _) = &mut scenario.plan {
+            *epochs = Epochs::RecoveringUnwitnessed;
+        }
+        scenario
+    });
+    let violation = report.violation.as_ref().unwrap();
+    assert!(
+        violation.promise == Promise::Serializability
+            && violation.what.contains("has acted on a dropped block"),
+        "{report}"
+    );
+    hold_every_promise(vec![Scenario::of_any_shape(report.seed)]);
 }
 
 /// `make sim SWEEP=shapes` runs it with a thousand seeds, which must meet every kind of situation.

@@ -58,7 +58,7 @@ impl World {
         self.recoveries.backups.clone().into_iter().rev().find_map(|backup| self.usable(backup))
     }
 
-    fn usable(&mut self, backup: Backup) -> Option<Backup> {
+    pub(super) fn usable(&mut self, backup: Backup) -> Option<Backup> {
         let has_survived = backup.ledgers.iter().all(|(group, store)| {
             let height = store.sealed_tip();
             self.checkers(*group).agreement.outcome(height) == store.outcome(height).as_ref()

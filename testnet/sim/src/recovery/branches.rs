@@ -63,7 +63,7 @@ impl World {
                 && let Some(imposed) = self.directory.imposed(group, epoch).filter(|_| group != GroupId::ROOT)
             {
                 self.branch(imposed.recovery(), imposed.generation);
-                self.check_cut();
+                self.check_cut(&[]);
             } else if let Some(Record::Shard(group)) = Record::of(key)
                 && self.directory.is_retired(group)
                 && self.is_recovering()
@@ -76,10 +76,12 @@ impl World {
     }
 
     /// Checks the cut between the groups once none has lost blocks left, since an inconsistent one may never run again.
-    fn check_cut(&mut self) {
+    /// The nodes that are `down` have their data intact.
+    pub(super) fn check_cut(&mut self, down: &[usize]) {
         let is_held = |group: GroupId| {
             let newest = self.checkers.get(&group).map(|chain| chain.agreement.newest());
             self.present().into_iter().any(|at| self.status(at, group).map(|it| it.tip.height) >= newest)
+                || (!down.is_empty() && self.serving(group).iter().all(|at| down.contains(at)))
         };
         if self.live_groups().into_iter().all(is_held) {
             self.record_result(self.recoveries.timeline.check_causality());

@@ -56,8 +56,7 @@ impl World {
 
     /// Draws just enough members that a group loses its quorum.
     fn draw_victims(&mut self, group: GroupId) -> Vec<usize> {
-        let serving = self.directory.serving_nodes(group);
-        let mut victims: Vec<usize> = serving.iter().filter_map(|node| self.index_of(node)).collect();
+        let mut victims = self.serving(group);
         for _ in 1..self.survivors_needed(group).min(victims.len()) {
             victims.swap_remove(self.random.index(victims.len()));
         }

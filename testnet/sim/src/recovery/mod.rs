@@ -7,6 +7,7 @@ mod backups;
 mod branches;
 mod describe;
 mod disasters;
+mod hidden_loss;
 mod operator;
 mod owners;
 mod survey;
@@ -115,6 +116,11 @@ impl World {
         (0..self.nodes.len()).filter(|at| !self.recoveries.absent.contains(at)).collect()
     }
 
+    /// Returns the nodes that serve a group as members.
+    fn serving(&self, group: GroupId) -> Vec<usize> {
+        self.directory.serving_nodes(group).iter().filter_map(|node| self.index_of(node)).collect()
+    }
+
     fn disk(&self, at: usize, group: GroupId) -> Option<&Disk> {
         Some(&self.nodes.get(at)?.groups.get(&group)?.disk)
     }
@@ -170,6 +176,14 @@ impl World {
         let is_last = self.recoveries.outages >= DISASTERS;
         if !is_last && self.random.chance(50) {
             self.take_backup();
+        }
+        if self.scenario.shape().is_some()
+            && self.recoveries.outages == 0
+            && self.recoveries.absent.is_empty()
+            && self.recoveries.stale.is_empty()
+            && let Some(outage) = self.strike_unseen()
+        {
+            return Phase::Outage(Box::new(outage));
         }
         let is_early = self.paced_us() < until_us || self.lacks_calls() || self.lacks_drains();
         if is_early || !self.recoveries.stale.is_empty() {

@@ -89,7 +89,8 @@ impl World {
         let reports = self.survey();
         let awaits_seals = self.paced_us() < outage.sealed_us && is_sealing(&reports);
         let is_steady = reports.len() == self.present().len() && is_settled(&reports) && !awaits_seals;
-        if !is_steady && self.paced_us() < outage.survey_us + SETTLING_US {
+        let may_wait = self.paced_us() < outage.survey_us + SETTLING_US;
+        if !is_steady && may_wait {
             return Ok(false);
         }
         outage.request.now_ms = self.wall_ms();
@@ -97,6 +98,7 @@ impl World {
             match outage.power_cut.as_ref().map(|it| self.step_alone(&reports, it.group, &outage.request)) {
                 None => self.next_step(&reports, &outage.request),
                 Some(step @ Ok(Step::Recover(_) | Step::Upgrade)) if !outage.has_recovered => step,
+                Some(step @ Ok(Step::Wait(_))) if may_wait && !outage.has_recovered => step,
                 Some(step) => {
                     self.end_power_cut(outage, step.err().as_ref());
                     return Ok(false);
@@ -127,6 +129,10 @@ impl World {
     fn end_power_cut(&mut self, outage: &mut Outage, refusal: Option<&Refusal>) {
         let down = outage.power_cut.take().map(|it| it.down).unwrap_or_default();
         self.note(format!("nodes {down:?} return; the planner has refused: {refusal:?}"));
+        if outage.has_recovered {
+            // A later restore of the network would erase a split transaction.
+            self.check_cut(&down);
+        }
         let counts = &mut self.recoveries.counts;
         counts.beside_down_nodes += u64::from(outage.has_recovered && !down.is_empty());
         counts.unwitnessed += u64::from(matches!(refusal, Some(Refusal::Unwitnessed { .. })));
