@@ -16,8 +16,12 @@ const ADDED_SHARDS: u32 = 4;
 /// The block time and (`USUAL_TIMEOUT_MS`) the view timeout for which the simulator's intervals and delays are made.
 const USUAL_BLOCK_MS: u64 = 60;
 const USUAL_TIMEOUT_MS: u64 = 300;
-/// The longest first view timeout. Heartbeats do not slow down with the blocks, so a run's cost grows with it.
-const MAX_BASE_TIMEOUT_MS: u64 = 10_000;
+/// Heartbeats do not slow down with the timeouts, so a run's cost grows with them. Only one seed in `SLOW_SEEDS` has a
+/// longer first view timeout than this, and its network starts with one shard and at most two validators.
+const SLOW_TIMEOUT_MS: u64 = 10_000;
+const SLOW_SEEDS: u64 = 97;
+/// The longest block time. Slot moves stop working at about 8 s.
+const MAX_BLOCK_MS: u64 = 5_000;
 /// The time that a block's messages and syncs take.
 const OVERHEAD_MS: u64 = 50;
 /// The longest prepare timeout in the genesis of a run that moves slots, at the usual pace.
@@ -56,17 +60,20 @@ impl Shape {
     fn draw(seed: u64, random: &mut Random, shards: u32) -> Shape {
         let last = u64::try_from(MAX_GROUP_IDS).unwrap_or(0) - u64::from(ADDED_SHARDS);
         let (usual, first) = (10..=USUAL_TIMEOUT_MS, u64::from(shards) + 1);
+        let is_slow = seed.is_multiple_of(SLOW_SEEDS);
         // Many numbers and slow blocks both make a run expensive, so no seed has both.
         let (timeouts, first_free) = match random.below(100) {
+            _ if is_slow => (SLOW_TIMEOUT_MS..=HOUR_MS, first),
             0 => (usual, last),
             1 => (usual, random.within(first..=last)),
             2..6 => (usual, random.within(60..=70)),
-            6..15 => (2_000..=MAX_BASE_TIMEOUT_MS, first),
+            6..15 => (2_000..=SLOW_TIMEOUT_MS, first),
             15..45 => (USUAL_TIMEOUT_MS..=2_000, first),
             _ => (usual, first + random.below(3)),
         };
         let base_timeout_ms = spread(random, timeouts);
-        let block_time_ms = if random.chance(30) { 0 } else { spread(random, 1..=base_timeout_ms / 2) };
+        let block_time_ms =
+            if random.chance(30) { 0 } else { spread(random, 1..=MAX_BLOCK_MS.min(base_timeout_ms / 2)) };
         let block_ms = block_time_ms + OVERHEAD_MS;
         let max_tx_lifetime_ms = spread(random, (16 * block_ms).max(1_000)..=MONTH_MS);
         let lasting = Parameters {
@@ -85,7 +92,7 @@ impl Shape {
             drains: random.index(4),
         };
         shape.parameters = Parameters { block_time_ms, ..shape.parameters_of(1, false) };
-        if !shape.moves_slots() {
+        if is_slow || !shape.moves_slots() {
             shape.drains = 0;
         }
         shape
@@ -96,7 +103,7 @@ impl Shape {
         let random = &mut Random::of(self.seed ^ SHAPES ^ (version << 40));
         let slowest_ms = self.parameters.block_time_ms;
         let longest_ms = if version == 1 && random.chance(80) { MOVE_WAIT_MS * self.pace } else { HOUR_MS };
-        let prepare_timeout_ms = spread(random, 4 * (slowest_ms + OVERHEAD_MS)..=longest_ms);
+        let prepare_timeout_ms = spread(random, 4 * (slowest_ms + OVERHEAD_MS)..=longest_ms.min(HOUR_MS));
         Parameters {
             block_time_ms: if random.chance(70) { slowest_ms } else { random.within(0..=slowest_ms) },
             idle_interval_ms: spread(random, self.pace * if must_rest { 1_000 } else { 100 }..=MONTH_MS),
@@ -161,8 +168,10 @@ impl Scenario {
     /// and drain shards in any order, and clients mirror the state by a scan and a subscription.
     pub fn of_any_shape(seed: u64) -> Scenario {
         let random = &mut Random::of(seed ^ SHAPES);
-        let nodes = random.pick(&[1, 2, 3, 4, 4, 4, 5, 5, 7, 7]).unwrap_or(4);
+        let nodes: u16 = random.pick(&[1, 2, 3, 4, 4, 4, 5, 5, 7, 7]).unwrap_or(4);
         let shards = random.pick(&[1, 2, 2, 3, 3, 4]).unwrap_or(2);
+        let (nodes, shards) =
+            if seed.is_multiple_of(SLOW_SEEDS) { (1 + nodes % 2, 1) } else { (nodes, shards) };
         let members = draw_members(random, nodes, shards);
         let mut engine = |group: u32| {
             let engine = random.pick(&EngineKind::ALL)?;
@@ -200,7 +209,8 @@ mod tests {
 
     #[test]
     fn drawn_shapes_are_valid_and_reach_the_limits() {
-        let scenarios: Vec<Scenario> = (1..=1_000).map(Scenario::of_any_shape).collect();
+        let seeds = (1..=1_000).chain((1..=100).map(|it| it * SLOW_SEEDS));
+        let scenarios: Vec<Scenario> = seeds.map(Scenario::of_any_shape).collect();
         let shapes: Vec<&Shape> = scenarios.iter().filter_map(Scenario::shape).collect();
         assert!(scenarios.iter().all(|it| it.check().is_ok()));
         for shape in &shapes {
@@ -213,7 +223,7 @@ mod tests {
             values().min().unwrap()..=values().max().unwrap()
         };
         assert_eq!(range(|it| it.last_group().0.into()), 5..=255);
-        assert_eq!(range(|it| it.parameters.base_timeout_ms), 10..=MAX_BASE_TIMEOUT_MS);
+        assert_eq!(range(|it| it.parameters.base_timeout_ms), 10..=HOUR_MS);
         assert_eq!(range(|it| it.parameters.max_tx_lifetime_ms), 1_000..=MONTH_MS);
         assert_eq!(range(|it| it.parameters.idle_interval_ms), 100..=MONTH_MS);
     }
