@@ -78,6 +78,14 @@ class Sql(WithFolder):
         (self.export / "manifest.json").write_text(json.dumps({"files": [{}] * 20_000}))
         self.assertRaisesRegex(AnalyticsError, "too many JSON values", self.sql, "SELECT 1")
 
+    def test_an_error_quotes_only_the_start_of_a_manifests_value(self):
+        long = b"\x7f" * 100_000
+        for value in (b'"%s"' % long, b'["%s"]' % long, b'"%s\xff"' % long):
+            (self.export / "manifest.json").write_bytes(b'{"format":%s}' % value)
+            with self.assertRaises(AnalyticsError) as caught:
+                self.sql("SELECT 1")
+            self.assertLess(len(str(caught.exception)), 1000)
+
     def test_a_replaced_file_is_refused(self):
         shutil.copy(*self.export.glob("state/*"))
         self.assertRaisesRegex(AnalyticsError, "does not match its hash", self.sql, "SELECT count(*) FROM state")

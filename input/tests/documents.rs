@@ -171,3 +171,32 @@ fn untrusted_text_is_escaped_and_keeps_its_ends() {
     assert_eq!(escape("é\n\r\x1b\u{9b}\u{2028}\u{202e}\\"), r"é\n\r\u{1b}\u{9b}\u{2028}\u{202e}\");
     assert_eq!([clip("é\ncd", 4), clip("é\ncdé", 4)], [r"é\ncd", r"é\n…dé"]);
 }
+
+#[test]
+fn a_string_that_an_error_would_inflate_is_refused_before_it_is_parsed() {
+    for character in ["\x7f", "\u{80}", "\u{300}", r"\b", r"\f"] {
+        let text = format!("\"{}\"", character.repeat((1 << 20) + 1));
+        let error = Document::from_text("file", &text).json::<u8>().unwrap_err();
+        assert!(error.to_string().contains("outside printable ASCII"), "{character:?}: {error}");
+    }
+    // A long proof in hex, and many values of the largest size.
+    let value = format!("\"{}\",", "\x7f".repeat(1 << 16));
+    let text = format!("[{}\"{}\"]", value.repeat(20), "bf".repeat(1 << 20));
+    Document::from_text("file", &text).json::<Vec<String>>().unwrap();
+}
+
+#[test]
+fn a_problem_keeps_only_an_excerpt_of_a_long_value() {
+    let text = format!("\"{}\"", "x".repeat(100_000));
+    let message = Document::from_text("file", &text).json::<u8>().unwrap_err().problems.remove(0).message;
+    assert!(message.len() < 1_000 && message.ends_with("expected u8"), "{message:.1000}");
+}
+
+#[test]
+fn an_excerpt_is_the_clipped_message() {
+    use witan_input::text::{MAX_EXCERPT_CHARS, clip, excerpt};
+    for length in [0, 149, 299, 300, 301, 5_000] {
+        let half: String = "é\nabcde".chars().cycle().take(length).collect();
+        assert_eq!(excerpt(format_args!("{half}{half}")), clip(&half.repeat(2), MAX_EXCERPT_CHARS));
+    }
+}

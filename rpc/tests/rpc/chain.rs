@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
-use witan_rpc::server::{Followed, Heights, Lineage, NewsSlice};
+use witan_rpc::server::{Followed, Heights, Lineage, NewsSlice, ShardHistory};
 use witan_rpc::*;
 use witan_types::*;
 
@@ -32,6 +32,8 @@ pub struct FakeChain {
     /// Whether a recovery happens while the next consistent scan waits for its cut.
     pub recovers_in_scan: AtomicBool,
     pub fetches_state: AtomicBool,
+    /// The shards that the node knows but does not host.
+    pub other_shards: Mutex<Vec<ShardHistory>>,
 }
 
 impl Default for FakeChain {
@@ -46,6 +48,7 @@ impl Default for FakeChain {
             recovers_in_scan: AtomicBool::new(false),
             fetches_state: AtomicBool::new(false),
             lineage: Mutex::default(),
+            other_shards: Mutex::default(),
         }
     }
 }
@@ -93,6 +96,19 @@ impl Followed for FakeNode {
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
         group.map_or(Ok(()), |group| self.group(group))?;
         Ok([(GroupId(1), self.chain.tip())].into())
+    }
+
+    fn shard_histories(&self) -> Vec<ShardHistory> {
+        let heads =
+            self.heads(None).unwrap_or_default().into_iter().filter(|(group, _)| *group != GroupId::ROOT);
+        let hosted = heads.map(|(group, tip)| ShardHistory {
+            group,
+            is_added: false,
+            is_retired: false,
+            tip: Ok(tip),
+            departures: Vec::new(),
+        });
+        hosted.chain(self.chain.other_shards.lock().unwrap().clone()).collect()
     }
 
     fn will_skip_blocks(&self, _group: GroupId) -> bool {

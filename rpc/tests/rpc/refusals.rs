@@ -380,6 +380,22 @@ async fn a_consistent_scan_that_waits_for_a_recovery_continues_on_the_recovered_
 }
 
 #[tokio::test]
+async fn a_scan_lists_only_the_shards_that_it_reads_as_released_nodes_do() {
+    use witan_rpc::server::{Departure, ShardHistory};
+    let (network, request) = (devnet().await, json!({"prefix": "0x", "limit": 1, "consistent": true}));
+    let before = network.result("state_scan", request.clone()).await;
+    let group = GroupId(2);
+    network.node.chain.other_shards.lock().unwrap().push(ShardHistory {
+        group,
+        is_added: true,
+        is_retired: true,
+        tip: Err(RpcError::NotHosted { group, nodes: Vec::new() }),
+        departures: vec![Departure { target: GroupId(1), arrived_at: Some(1), frozen_at: None }],
+    });
+    assert_eq!(network.result("state_scan", request).await["positions"], before["positions"]);
+}
+
+#[tokio::test]
 async fn a_block_cursor_from_a_longer_chain_skips_no_blocks() {
     let network = devnet().await;
     for order in ["asc", "desc"] {

@@ -19,8 +19,8 @@ impl Tenures for Node {
         self.gains.iter().filter(|it| it.0 == group).map(|it| (it.1, it.2)).collect()
     }
 
-    fn is_vacant(&self, _: GroupId, _: Height) -> bool {
-        self.empties_shards
+    fn is_vacant(&self, group: GroupId, _: Height) -> bool {
+        self.empties_shards && group != GroupId(1)
     }
 }
 
@@ -49,12 +49,13 @@ impl Node {
 
     /// The blocks from which a subscription reads the shards after the first.
     fn resume(&self, from: &[Bookmark]) -> Result<Vec<(u32, Height)>, &'static str> {
-        let heads = self.shards.iter().filter(|it| it.tip.is_ok()).map(|it| (it.group, TIP)).collect();
+        let hosted = self.shards.iter().filter(|it| it.tip.is_ok()).map(|it| it.group);
+        let heads = hosted.chain([GroupId::ROOT]).map(|group| (group, TIP)).collect();
         let from = complete_positions(from, &self.shards, self).map_err(|error| error.reason())?;
         let cursors =
             Cursors::open(Subject::State, (None, Some(Since::Bookmarks(from))), &heads, &self.shards);
         let readable = cursors.map_err(|error| error.reason())?.readable();
-        Ok(readable.iter().skip(1).map(|it| (it.group.0, it.height)).collect())
+        Ok(readable.iter().skip(2).map(|it| (it.group.0, it.height)).collect())
     }
 }
 
@@ -137,5 +138,61 @@ fn an_emptied_shard_is_replayed_on_request() {
     let plain: Vec<Bookmark> = from.iter().map(|it| it.position().into()).collect();
     for from in [from, plain] {
         assert_eq!(node.resume(&from), Ok(vec![(2, 50), (3, 1), (4, 50)]));
+    }
+}
+
+/// Positions without generations as a client sends them, with one in the root group.
+fn stripped(positions: &[(u32, Height)]) -> Vec<Bookmark> {
+    [(0, TIP + 1)].iter().chain(positions).map(|it| block(GroupId(it.0), it.1).into()).collect()
+}
+
+#[test]
+fn stripped_positions_never_replay_a_shard_that_a_client_has_filled_in() {
+    let from = stripped(&[(1, 50), (2, 50), (3, 1)]);
+    let mut node = Node::after(&[(4, 3, 10), (3, 1, 20)], &[4], &[]);
+    assert_eq!(node.resume(&from), Err("BAD_PARAMETER"));
+    let mut after_event = from.clone();
+    after_event[1].index = 1;
+    assert_eq!(node.resume(&after_event), Ok(vec![(2, 50), (3, 20)]));
+    node.shards[2].departures.clear();
+    assert_eq!(node.resume(&from), Err("SYNCING"));
+}
+
+#[test]
+fn stripped_positions_never_skip_the_changes_of_a_refilled_shard() {
+    let mut node = Node::after(&[(2, 1, 10), (1, 2, 60)], &[], &[]);
+    for height in [50, 60] {
+        assert_eq!(node.resume(&stripped(&[(1, height), (2, 64)])), Err("BAD_PARAMETER"));
+    }
+    node.shards[0].departures.clear();
+    assert_eq!(node.resume(&stripped(&[(1, 50), (2, 64)])), Err("SYNCING"));
+    for elsewhere in [&[][..], &[4]] {
+        let node = Node::after(&[(2, 1, 10), (1, 4, 55), (4, 2, 60)], &[4], elsewhere);
+        assert_eq!(node.resume(&stripped(&[(1, 50), (2, 63)])), Err("BAD_PARAMETER"), "{elsewhere:?}");
+    }
+}
+
+#[test]
+fn a_stripped_position_counts_beside_one_with_a_generation() {
+    let node = Node::after(&[(4, 3, 10), (3, 1, 20)], &[3, 4], &[]);
+    assert_eq!(node.resume(&[stripped(&[(1, 50)]), scanned(&[(2, 50)])].concat()), Ok(vec![(2, 50)]));
+}
+
+#[test]
+fn unambiguous_positions_need_no_generations() {
+    let drained = Node::after(&[(4, 3, 10), (3, 1, 20)], &[3, 4], &[]);
+    assert_eq!(drained.resume(&stripped(&[(1, 50), (2, 50)])), Ok(vec![(2, 50)]));
+    let emptied = Node::after(&[(3, 1, 20)], &[], &[]);
+    let refilled = Node::after(&[(2, 1, 10), (1, 2, 60)], &[], &[]);
+    for (node, heights) in [
+        (&drained, [50, 50, 1, 1]),
+        (&emptied, [1, 1, 1, 1]),
+        (&emptied, [22, 50, 1, 1]),
+        (&emptied, [50, 50, 0, 1]),
+        (&refilled, [50, 63, 1, 1]),
+        (&refilled, [61, 80, 1, 1]),
+    ] {
+        let from: Vec<(u32, Height)> = (1..).zip(heights).collect();
+        assert_eq!(node.resume(&stripped(&from)), Ok(from[1..].to_vec()));
     }
 }
