@@ -94,11 +94,6 @@ class ScansTest(WithFakes):
             await keys_of(scan)
         self.assertEqual((await keys_of(scan), cursors(node)), ("k2", [None, "a", "a"]))
 
-    async def test_pages_may_differ_in_the_markers_of_emptied_shards(self):
-        marked = [*VIEW, {"group": 9, "height": 0, "index": 2**31 + 1}]
-        node = await self.pages(page("k1", "a"), page("k2", positions=marked))
-        self.assertEqual(await keys_of(self.scan(node)), "k1 k2")
-
     async def test_invalid_pages_are_rejected(self):
         for reply, message in [
             (page("l"), "without the prefix"),

@@ -123,8 +123,6 @@ export class Pages {
   }
 }
 
-/** The blocks that a scan reads. Nodes may differ in the markers of emptied shards, whose indexes start at 2^31. */
 function viewOf(positions: Position[]): string {
-  const blocks = positions.filter(({ index }) => (index ?? 0) < 2 ** 31);
-  return blocks.map(({ group, height, index, generation }) => JSON.stringify([group, height, index ?? 0, generation])).sort().join();
+  return positions.map(({ group, height, index, generation }) => JSON.stringify([group, height, index ?? 0, generation])).sort().join();
 }

@@ -86,12 +86,6 @@ test("after an error, iterating continues at the same page, and concurrent itera
   assert.deepEqual(params().map(({ cursor }) => cursor), [undefined, "a", "a"]);
 });
 
-test("pages may differ in the markers of emptied shards", async (t) => {
-  const marked = [...positions, { group: 9, height: 0, index: 2 ** 31 + 1 }];
-  const { url } = await node(t, page(["k1"], "a"), page(["k2"], null, { positions: marked }));
-  assert.deepEqual(await keysOf(scan([url], consistent)), ["k1", "k2"]);
-});
-
 test("invalid pages are rejected", async (t) => {
   for (const [reply, message] of [
     [page(["l"]), /outside the prefix/],

@@ -15,8 +15,6 @@ from .positions import Position, to_json
 from .transport import Node
 
 MAX_EMPTY_PAGES = 10_000
-# The lowest index of a position that names no block.
-_FIRST_MARKER = 2**31
 
 
 @dataclass(frozen=True)
@@ -106,14 +104,10 @@ class Pages:
         positions = sorted(map(Position.from_json, items(result, "positions", MAX_GROUP_IDS)))
         if not positions or len({position.group for position in positions}) < len(positions):
             raise MalformedError("a consistent scan needs one position for each shard")
-        if self.positions and _view_of(positions) != _view_of(self.positions):
+        # Comparing the positions themselves would ignore their generations.
+        if self.positions and list(map(to_json, positions)) != list(map(to_json, self.positions)):
             raise MalformedError("the scan's page belongs to another view")
         return positions
-
-
-def _view_of(positions: list[Position]) -> list[dict[str, Any]]:
-    """The blocks that a scan reads, with their generations. Nodes may differ in the markers of emptied shards."""
-    return [to_json(position) for position in positions if position.index < _FIRST_MARKER]
 
 
 class AsyncScan:

@@ -4,7 +4,6 @@ use super::Service;
 use crate::error::RpcError;
 use crate::parameter::Order;
 use crate::server::paging::Paging;
-use crate::server::subscriptions::vacancies::complete_positions;
 use crate::server::{CutNext, CutSlice, ScanRange, cursor};
 use crate::view::{Position, ScanPage};
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -53,9 +52,6 @@ pub(super) async fn scan(
     });
     let after =
         |(group, height): (GroupId, Height)| Position { group, height: height.saturating_add(1), index: 0 };
-    let positions: Vec<_> = heights.into_iter().map(|it| paging.bookmark(after(it))).collect();
-    let backend = service.backend.as_ref();
-    let positions = complete_positions(&positions, &backend.shard_histories(), backend)?;
-    let positions = positions.iter().map(|it| paging.bookmark(it.position())).collect();
+    let positions = heights.into_iter().map(|it| paging.bookmark(after(it))).collect();
     Ok(ScanPage { items, next_cursor, at, positions, out_of_touch: false })
 }

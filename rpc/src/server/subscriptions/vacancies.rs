@@ -1,8 +1,9 @@
 //! Positions for the shards that a consistent scan did not read, because they had given away all their slots.
 //!
 //! Without one, a subscription would start such a shard at its first block and replay changes from before the scan, or
-//! start at its next block and miss what it has gained since. Release 0.1.2 hands out none, so they are derived from the
-//! other positions: a move is past if its slots had arrived before the position in its target.
+//! start at its next block and miss what it has gained since. A scan cannot list them, because clients require the same
+//! positions on every page, including those from release 0.1.2. They are derived from the other positions instead: a move
+//! is past if its slots had arrived before the position in its target.
 
 use super::cursors::{block, departures_before, last_freeze, syncing, vacated_after};
 use crate::error::RpcError;

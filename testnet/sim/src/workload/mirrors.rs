@@ -131,7 +131,7 @@ impl World {
         node.is_exhausted(&mirror.positions) && node.subscribe(&mirror.positions, |_, _| {}).is_some()
     }
 
-    /// Starts a mirror with the entries at a cut's blocks. Half of them get the positions that release 0.1.2 hands out.
+    /// Starts a mirror with the entries at a cut's blocks. Half of them have the scanning node add the markers.
     pub(crate) fn on_scan(&mut self, at: usize, id: u64, cut: Result<Cut, NoCut>) {
         let (true, Ok(cut), Some(node)) = (self.mirrors.scans.remove(&(at, id)), cut, self.followed(at))
         else {
