@@ -231,7 +231,7 @@ pub(super) fn departures_before(position: Position) -> Option<usize> {
     count.try_into().ok()
 }
 
-fn is_readable(position: Position) -> bool {
+pub(super) fn is_readable(position: Position) -> bool {
     !position.is_end() && departures_before(position).is_none()
 }
 
@@ -258,7 +258,7 @@ fn require_covered(position: Position, heads: &Heights) -> Result<(), RpcError> 
     Err(RpcError::parameter_got("from", expected, position.group))
 }
 
-fn lags(shard: &ShardHistory) -> RpcError {
+pub(super) fn lags(shard: &ShardHistory) -> RpcError {
     syncing(format!("this node has not caught up with the moves out of shard {}", shard.group))
 }
 

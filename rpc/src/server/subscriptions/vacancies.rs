@@ -5,6 +5,8 @@
 //! positions on every page, including those from release 0.1.2. They are derived from the other positions instead: a move
 //! is past if its slots had arrived before the position in its target.
 
+mod defaults;
+
 use super::cursors::{block, departures_before, last_freeze, syncing, vacated_after};
 use crate::error::RpcError;
 use crate::server::Backend;
@@ -36,16 +38,15 @@ impl Tenures for dyn Backend {
 /// Adds a marker for each shard that the positions of a subscription to changes lack, and that was empty at their time.
 ///
 /// # Errors
-/// If this node cannot tell yet, or a client has put a position of its own in such a shard, beyond changes that it needs.
+/// If this node cannot tell yet, or a client may have filled in a position that replays or skips changes.
 pub fn complete_positions(
     given: &[Bookmark],
     shards: &[ShardHistory],
     tenures: &(impl Tenures + ?Sized),
 ) -> Result<Vec<Bookmark>, RpcError> {
-    // Clients fill in the first or the next block of a shard that a scan omits. Unlike the scan's positions, it has no
-    // generation, and unlike an event's, no index.
     let has_generations = given.iter().any(|it| it.generation.is_some());
-    let is_default = |it: &&Bookmark| has_generations && it.generation.is_none() && it.index == 0;
+    let given = if has_generations { given.to_vec() } else { defaults::screen(given, shards, tenures)? };
+    let is_default = |it: &&Bookmark| has_generations && defaults::is_default(it, shards, tenures);
     let listed = given.iter().filter(|it| !is_default(it)).map(|it| (it.group, it.position())).collect();
     let past = Past::of(listed, shards);
     past.require_known(tenures)?;
@@ -64,11 +65,7 @@ pub fn complete_positions(
         };
         match default {
             None => drop(completed.insert(group, vacated_after(group, departures.len()).into())),
-            Some(position) if skips_gain(position) => {
-                let expected =
-                    format!("the positions of a new scan, because shard {group} has regained slots");
-                return Err(RpcError::parameter("from", expected));
-            }
+            Some(position) if skips_gain(position) => return Err(defaults::regained(group)),
             Some(_) => {}
         }
     }
