@@ -11,4 +11,4 @@ pub use crate::tables::directory::moves::{MAX_ACTIVE_MOVES, MoveRecord, MoveStag
 pub use crate::tables::moves::markers::Markers;
 pub use crate::tables::moves::sender::{MAX_DRAIN_MS, Phase, Sender};
 pub use crate::tables::moves::{Role, Transfer};
-pub use crate::tables::tenure::{Handoff, Tenure};
+pub use crate::tables::tenure::{Handoff, Tenure, departures};

@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use super::directory::Directory;
 use super::directory::moves::MAX_ACTIVE_MOVES;
 use crate::model::messages::moves::Move;
 use crate::model::shared_map::SharedMap;
@@ -47,6 +48,14 @@ impl Tenure {
     pub(crate) fn new(group: GroupId, first: SlotSet) -> Tenure {
         let (handoffs, timeline, gains) = Default::default();
         Tenure { group, held: first, handoffs, timeline, gains }
+    }
+
+    /// Rebuilds a tenure from a shard's slots at genesis and its handoffs, by ascending move.
+    #[doc(hidden)]
+    pub fn restore(group: GroupId, first: SlotSet, handoffs: impl IntoIterator<Item = Handoff>) -> Tenure {
+        let mut tenure = Tenure::new(group, first);
+        handoffs.into_iter().for_each(|handoff| tenure.insert(handoff));
+        tenure
     }
 
     /// Adds a handoff. Those of one slot must come in order, which is that of both their heights and their moves.
@@ -104,4 +113,32 @@ impl Tenure {
         let later = self.since(height.saturating_add(1));
         later.rfold(self.held.clone(), |held, it| held.with(&it.plan.slots, it.plan.source == self.group))
     }
+
+    /// Whether the shard serves no slot in the block at `height`. It holds frozen slots until their handoff, but never
+    /// changes them.
+    #[doc(hidden)]
+    pub fn is_vacant(&self, height: Height) -> bool {
+        let frozen: Vec<&Handoff> =
+            self.since(height).filter(|it| it.frozen_at.is_some_and(|at| at <= height)).collect();
+        let held = self.held_at(height.saturating_sub(1));
+        held.iter().all(|slot| frozen.iter().any(|it| it.plan.slots.contains(slot)))
+    }
+}
+
+/// The finished moves out of each shard, by ascending move. `describe` gets a move's target, and the heights of its arrival
+/// and of its freeze as far as `tenures` have them.
+#[doc(hidden)]
+pub fn departures<D>(
+    directory: &Directory,
+    tenures: &BTreeMap<GroupId, Arc<Tenure>>,
+    describe: impl Fn(GroupId, Option<Height>, Option<Height>) -> D,
+) -> BTreeMap<GroupId, Vec<D>> {
+    let mut by_source = BTreeMap::<_, Vec<_>>::new();
+    for plan in directory.moves().filter(|it| it.stage.has_moved()).map(|it| &it.plan) {
+        let handoff = |group: GroupId| tenures.get(&group)?.handoff(plan.id);
+        let arrived_at = handoff(plan.target).map(|it| it.height);
+        let frozen_at = handoff(plan.source).and_then(|it| it.frozen_at);
+        by_source.entry(plan.source).or_default().push(describe(plan.target, arrived_at, frozen_at));
+    }
+    by_source
 }

@@ -29,3 +29,12 @@ fn a_long_history_gives_the_slots_of_each_height_in_either_order_of_loading() {
         |source, height| live.recent_gains(height).filter(|it| it.plan.source == GroupId(source)).count();
     assert_eq!([from(2, 2_001), from(3, 2_001), from(3, 5)], [MAX_ACTIVE_MOVES, 5, 1]);
 }
+
+#[test]
+fn a_shard_is_vacant_from_its_last_freeze_through_its_next_gain() {
+    let plan = |id, source, target| Move { id, source, target, slots: (0..4).collect() };
+    let loss = Handoff { plan: plan(1, SHARD, GroupId(2)), height: 5, frozen_at: Some(3) };
+    let gain = Handoff { plan: plan(2, GroupId(2), SHARD), height: 8, frozen_at: None };
+    let tenure = Tenure::restore(SHARD, (0..4).collect(), [loss, gain]);
+    assert!((1..12).filter(|height| tenure.is_vacant(*height)).eq(3..=8));
+}

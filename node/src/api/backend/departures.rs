@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use witan_ledger::Directory;
-use witan_ledger::moves::Tenure;
+use witan_ledger::moves::{Tenure, departures};
 use witan_rpc::server::Departure;
 use witan_types::GroupId;
 
@@ -19,15 +19,8 @@ pub(super) struct Departures {
 
 impl Departures {
     fn new(directory: Arc<Directory>, tenures: Tenures) -> Departures {
-        let mut by_source = BTreeMap::<_, Vec<_>>::new();
-        for plan in directory.moves().filter(|it| it.stage.has_moved()).map(|it| &it.plan) {
-            let handoff = |group: GroupId| tenures.get(&group)?.handoff(plan.id);
-            by_source.entry(plan.source).or_default().push(Departure {
-                target: plan.target,
-                arrived_at: handoff(plan.target).map(|it| it.height),
-                frozen_at: handoff(plan.source).and_then(|it| it.frozen_at),
-            });
-        }
+        let describe = |target, arrived_at, frozen_at| Departure { target, arrived_at, frozen_at };
+        let by_source = departures(&directory, &tenures, describe);
         Departures { directory, tenures, by_source }
     }
 

@@ -6,7 +6,7 @@ use super::ledgers::{is_syncing, lineage};
 use super::views::{has_expired, outcome_of, scan_item, size_of_value};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
-use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
+use witan_ledger::moves::{Handoff, Move, Role, Transfer};
 use witan_ledger::{Directory, Store as _};
 use witan_replica::host::state_sync::SyncPhase;
 use witan_rpc::parameter::At;
@@ -184,7 +184,7 @@ impl Followed for NodeBackend {
         let next = self.ledgers.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
         let first = match view.proofs.tenure() {
             None if group == GroupId::ROOT || self.is_added(group) => next,
-            Some(tenure) if is_vacant(&tenure, height) => {
+            Some(tenure) if tenure.is_vacant(height) => {
                 let gains = tenure.handoffs().filter(|it| it.plan.target == group && it.height >= height);
                 gains.map(|it| it.height.saturating_add(1)).fold(next, Height::min)
             }
@@ -280,14 +280,6 @@ impl NodeBackend {
         let is_retired = directory.is_retired(group) && tip.as_ref().ok().is_none_or(is_whole);
         ShardHistory { group, is_added: self.is_added(group), is_retired, tip, departures }
     }
-}
-
-/// Whether a shard serves no slot in the block at `height`. It holds frozen slots until their handoff, but never changes them.
-fn is_vacant(tenure: &Tenure, height: Height) -> bool {
-    let is_frozen = |it: &&Handoff| it.frozen_at.is_some_and(|frozen| (frozen..=it.height).contains(&height));
-    let frozen: Vec<&Handoff> = tenure.handoffs().filter(is_frozen).collect();
-    let held = tenure.held_at(height.saturating_sub(1));
-    held.iter().all(|slot| frozen.iter().any(|it| it.plan.slots.contains(slot)))
 }
 
 fn as_count(skip: u32) -> usize {

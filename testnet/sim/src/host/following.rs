@@ -3,7 +3,7 @@
 use crate::world::World;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use witan_ledger::moves::Handoff;
+use witan_ledger::moves::{Handoff, Tenure, departures};
 use witan_ledger::records::Record;
 use witan_ledger::{Directory, SlotSet, Store as _, Value};
 use witan_rpc::RpcError;
@@ -17,14 +17,13 @@ use witan_types::{GroupId, Height, Wire as _};
 struct Ledger {
     floor: Height,
     tip: Height,
-    /// By ascending move.
-    handoffs: Vec<Handoff>,
 }
 
 /// One node's shards at one moment.
 pub(crate) struct Followed {
     directory: Arc<Directory>,
     ledgers: BTreeMap<GroupId, Ledger>,
+    tenures: BTreeMap<GroupId, Arc<Tenure>>,
 }
 
 impl World {
@@ -32,7 +31,7 @@ impl World {
     pub(crate) fn followed(&self, at: usize) -> Option<Followed> {
         let (node, directory) = (self.nodes.get(at)?, self.directory_of(at));
         node.replica(GroupId::ROOT)?;
-        let mut ledgers = BTreeMap::new();
+        let (mut ledgers, mut tenures) = (BTreeMap::new(), BTreeMap::new());
         for (&group, hosted) in node.groups.iter().chain(&node.dormant) {
             let store = &hosted.disk.store;
             let is_retired = directory.is_retired(group);
@@ -46,17 +45,16 @@ impl World {
                 Value::Record(bytes) => Handoff::decode(&bytes).ok(),
                 _ => None,
             };
-            let handoffs: Vec<Handoff> =
-                self.directory.moves().filter_map(|it| handoff(it.plan.id)).collect();
-            let mut departures =
-                directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved());
+            let mut losses = directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved());
             // A node keeps a retired shard only if its copy has reached the last handoff.
-            if !is_retired || departures.all(|it| handoff(it.plan.id).is_some()) {
-                ledgers.insert(group, Ledger { floor: store.floor(), tip, handoffs });
+            if group != GroupId::ROOT && (!is_retired || losses.all(|it| handoff(it.plan.id).is_some())) {
+                let handoffs = self.directory.moves().filter_map(|it| handoff(it.plan.id));
+                let tenure = Tenure::restore(group, directory.first_slots().slots_of(group), handoffs);
+                tenures.insert(group, Arc::new(tenure));
+                ledgers.insert(group, Ledger { floor: store.floor(), tip });
             }
         }
-        ledgers.remove(&GroupId::ROOT);
-        Some(Followed { directory, ledgers })
+        Some(Followed { directory, ledgers, tenures })
     }
 }
 
@@ -69,54 +67,44 @@ impl Tenures for Followed {
     }
 
     fn is_vacant(&self, group: GroupId, height: Height) -> bool {
-        let is_frozen =
-            |it: &&Handoff| it.frozen_at.is_some_and(|frozen| (frozen..=it.height).contains(&height));
-        let held = self.held_at(group, height.saturating_sub(1));
-        let served =
-            self.handoffs(group).filter(is_frozen).fold(held, |held, it| held.with(&it.plan.slots, false));
-        served.iter().next().is_none()
+        self.tenures.get(&group).is_some_and(|it| it.is_vacant(height))
     }
 }
 
 impl Followed {
     fn handoffs(&self, group: GroupId) -> impl Iterator<Item = &Handoff> {
-        self.ledgers.get(&group).into_iter().flat_map(|it| &it.handoffs)
+        self.tenures.get(&group).into_iter().flat_map(|it| it.handoffs())
     }
 
     fn handoff(&self, group: GroupId, id: u32) -> Option<&Handoff> {
-        self.handoffs(group).find(|it| it.plan.id == id)
+        self.tenures.get(&group)?.handoff(id)
     }
 
     /// The slots that a hosted shard holds after a block.
     pub(crate) fn held_at(&self, group: GroupId, height: Height) -> SlotSet {
-        let past = self.handoffs(group).filter(|it| it.height <= height);
-        let first = self.directory.first_slots().slots_of(group);
-        past.fold(first, |held, it| held.with(&it.plan.slots, it.plan.target == group))
+        let at_genesis = || self.directory.first_slots().slots_of(group);
+        self.tenures.get(&group).map_or_else(at_genesis, |it| it.held_at(height))
     }
 
     fn shards(&self) -> Vec<ShardHistory> {
         let mut groups: Vec<GroupId> = self.directory.shards().chain(self.directory.retired()).collect();
         groups.sort_unstable();
+        let describe = |target, arrived_at, frozen_at| Departure { target, arrived_at, frozen_at };
+        let mut by_source = departures(&self.directory, &self.tenures, describe);
         let history = |group: GroupId| {
-            let moves = self.directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved());
-            let departures = moves.map(|it| Departure {
-                target: it.plan.target,
-                arrived_at: self.handoff(it.plan.target, it.plan.id).map(|it| it.height),
-                frozen_at: self.handoff(group, it.plan.id).and_then(|it| it.frozen_at),
-            });
             let tip = self.ledgers.get(&group).map(|it| it.tip);
             ShardHistory {
                 group,
                 is_added: self.directory.first_slots().ranges_of(group).next().is_none(),
                 is_retired: self.directory.is_retired(group),
                 tip: tip.ok_or(RpcError::NotHosted { group, nodes: Vec::new() }),
-                departures: departures.collect(),
+                departures: by_source.remove(&group).unwrap_or_default(),
             }
         };
         groups.into_iter().map(history).collect()
     }
 
-    /// Adds the markers to a scan's positions, or to those from which a subscription resumes.
+    /// Adds the markers to the positions from which a subscription resumes.
     pub(crate) fn complete(&self, positions: &[Bookmark]) -> Option<Vec<Bookmark>> {
         complete_positions(positions, &self.shards(), self).ok()
     }
