@@ -8,6 +8,7 @@ pub use budget::{MAX_TOKENS, check_tokens};
 pub(crate) use tree::Node;
 
 use crate::MAX_PROBLEMS;
+use crate::text::excerpt;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use std::collections::BTreeSet;
 use tokens::{field_name, tokens};
@@ -100,7 +101,8 @@ fn all_flaws<T: DeserializeOwned>(text: &str) -> Vec<Flaw> {
         let removed = tree.remove(error.path());
         let message = message_of(error.inner());
         if !removed.is_explained_by_earlier_removal(&message) {
-            let message = if removed.is_root() { message } else { format!("{}: {message}", removed.path) };
+            let message =
+                if removed.is_root() { message } else { format!("{}: {message}", excerpt(&removed.path)) };
             flaws.push(Flaw { offset: removed.offset, message });
         }
         if removed.is_root() {
@@ -129,12 +131,12 @@ fn check_depth(text: &str) -> Result<(), Flaw> {
 }
 
 fn repeated(name: &str) -> String {
-    format!("duplicate field `{name}`")
+    excerpt(format_args!("duplicate field `{name}`"))
 }
 
-/// Returns the error's message without the position that `serde_json` appends.
+/// Returns an excerpt of the error, without the position that `serde_json` appends.
 fn message_of(error: &serde_json::Error) -> String {
-    let message = error.to_string();
+    let message = excerpt(error);
     let position = format!(" at line {} column {}", error.line(), error.column());
     message.strip_suffix(&position).unwrap_or(&message).to_owned()
 }

@@ -1,6 +1,7 @@
 //! Untrusted text, made safe to print.
 
-use std::fmt::Display;
+use std::collections::VecDeque;
+use std::fmt::{self, Display};
 
 /// The most characters that an [`excerpt`] keeps.
 pub const MAX_EXCERPT_CHARS: usize = 600;
@@ -24,7 +25,32 @@ pub fn escape(text: &str) -> String {
 
 /// Returns a message that may quote untrusted text, [clipped](clip) to [`MAX_EXCERPT_CHARS`].
 pub fn excerpt(message: impl Display) -> String {
-    clip(&message.to_string(), MAX_EXCERPT_CHARS)
+    let mut ends = Ends::default();
+    // Only the message can fail, and its text so far is still worth showing.
+    fmt::write(&mut ends, format_args!("{message}")).unwrap_or_default();
+    clip(&ends.head.into_iter().chain(ends.tail).collect::<String>(), MAX_EXCERPT_CHARS)
+}
+
+/// The first and last characters of a text, so that a long message is never copied whole.
+#[derive(Default)]
+struct Ends {
+    head: Vec<char>,
+    tail: VecDeque<char>,
+}
+
+impl fmt::Write for Ends {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let mut characters = text.chars();
+        let room = MAX_EXCERPT_CHARS - self.head.len();
+        self.head.extend(characters.by_ref().take(room));
+        for character in characters {
+            if self.tail.len() == MAX_EXCERPT_CHARS {
+                self.tail.pop_front();
+            }
+            self.tail.push_back(character);
+        }
+        Ok(())
+    }
 }
 
 /// Like [`escape`], but keeps at most `max_chars` characters. It drops the middle, because a message that quotes a value

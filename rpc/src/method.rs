@@ -145,7 +145,7 @@ impl<'a> Arguments<'a> {
             None => Given::ByPosition(Vec::new()),
             Some(json) => {
                 crate::any_json::bounded(json)
-                    .map_err(|error| RpcError::parameter_got("params", "fewer objects and arrays", error))?;
+                    .map_err(|error| RpcError::parameter_got("params", "smaller JSON", error))?;
                 let mut json = serde_json::Deserializer::from_str(json);
                 json.deserialize_any(GivenVisitor).map_err(|_| shape())?
             }

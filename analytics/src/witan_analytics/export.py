@@ -12,6 +12,7 @@ from pyarrow import parquet  # type: ignore[import-untyped]
 from .coverage import Coverage
 from .errors import AnalyticsError
 from .json_files import read_json
+from .terminal import clip, quote
 
 Record = dict[str, Any]
 
@@ -92,13 +93,14 @@ class Export:
             with path.open("rb") as contents:
                 manifest = read_json(contents)
             if manifest["format"] != FORMAT:
-                raise AnalyticsError(f"{path} has format {manifest['format']!r}, and this version reads {FORMAT!r}")
+                found = quote(manifest["format"])
+                raise AnalyticsError(f"{path} has format {found}, and this version reads {FORMAT!r}")
             files = tuple(
                 File(root, it["path"], it["sha256"], int(it["rows"]), int(it["bytes"])) for it in manifest["files"]
             )
             for file in files:
                 if file.table not in TABLES or ".." in file.name or file.name.count("/") > 1:
-                    raise AnalyticsError(f"{path} lists {file.name!r}, which is no file of an export")
+                    raise AnalyticsError(f"{path} lists {quote(file.name)}, which is no file of an export")
             if len({file.name for file in files}) < len(files):
                 raise AnalyticsError(f"{path} lists a file twice")
             ranges = sorted(RANGE_FILE.format_map(it) for it in manifest["blocks"])
@@ -110,7 +112,9 @@ class Export:
         except OSError as error:
             raise AnalyticsError(f"{folder} is not a complete export: cannot read {path}: {error.strerror}") from None
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-            raise AnalyticsError(f"{path} is not the manifest of an export: {error!r}") from None
+            # The `repr` of a decoding error has the whole file.
+            why = f"{type(error).__name__}: {clip(str(error))}"
+            raise AnalyticsError(f"{path} is not the manifest of an export: {why}") from None
 
     def files_of(self, table: str) -> list[File]:
         return [file for file in self.files if file.table == table]

@@ -10,6 +10,7 @@ use jsonrpsee_http_client::transport::Error as HttpError;
 use rustls::CertificateError;
 use std::error::Error;
 use std::io;
+use witan_input::text::excerpt;
 
 /// The pause after status 429, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1000;
@@ -21,7 +22,7 @@ const TRY_HTTPS: &str = "if this port expects TLS, use https://";
 pub(super) fn of_call(error: TransportError, method: &'static str, endpoint: &Endpoint) -> ClientError {
     match error {
         TransportError::Call(object) => ErrorView::from(&object).into(),
-        TransportError::ParseError(error) => ClientError::Answer { method, why: error.to_string() },
+        TransportError::ParseError(error) => ClientError::Answer { method, why: excerpt(error) },
         error => of_transport(&error, endpoint),
     }
 }
@@ -128,7 +129,7 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
 
 /// Formats an error with its causes, each once.
 fn describe(error: &(dyn Error + 'static)) -> String {
-    causes(error).skip(1).map(ToString::to_string).fold(error.to_string(), |text, cause| {
+    causes(error).skip(1).map(excerpt).fold(excerpt(error), |text, cause| {
         if text.contains(&cause) { text } else { format!("{text}: {cause}") }
     })
 }

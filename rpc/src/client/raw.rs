@@ -32,5 +32,5 @@ pub(super) fn decode<M: Method>(result: Answer<Box<RawValue>>) -> Answer<M::Answ
 }
 
 pub(super) fn invalid(method: &'static str, error: &serde_json::Error) -> ClientError {
-    ClientError::Answer { method, why: error.to_string() }
+    ClientError::Answer { method, why: witan_input::text::excerpt(error) }
 }

@@ -102,6 +102,10 @@ fn read_request(raw: &RawValue) -> Request<'_> {
 
 /// The members of an object, if it is one and nothing follows it.
 fn read_members(json: &str) -> Option<Members<'_>> {
+    // The parser's error would quote a string whole.
+    if !json.trim_ascii_start().starts_with('{') {
+        return None;
+    }
     let mut json = serde_json::Deserializer::from_str(json);
     let members = json.deserialize_map(MembersVisitor).ok()?;
     json.end().ok().map(|()| members)

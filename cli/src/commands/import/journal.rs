@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
+use witan_input::json::{MAX_TOKENS, check_tokens};
 use witan_rpc::{Bookmark, ShardView};
 use witan_types::{GroupId, sha256};
 
@@ -236,7 +237,9 @@ fn read(file: &mut File) -> io::Result<(Option<Binding>, Progress, u64)> {
         line.clear();
         let taken = reader.read_until(b'\n', &mut line)?;
         let whole = line.last() == Some(&b'\n');
-        let Some(note) = serde_json::from_slice::<Note>(&line).ok().filter(|_| whole) else {
+        let text =
+            std::str::from_utf8(&line).ok().filter(|text| whole && check_tokens(text, MAX_TOKENS).is_ok());
+        let Some(note) = text.and_then(|text| serde_json::from_str::<Note>(text).ok()) else {
             return Ok((binding, progress, length));
         };
         length += taken as u64;

@@ -63,4 +63,4 @@ def reject_unknown(value: object, known: Collection[str]) -> None:
         raise MalformedError(f"expected an object with the fields {', '.join(known)}")
     for name in value:
         if name not in known:
-            raise MalformedError(f"unknown field {name!r:.32}; the fields are {', '.join(known)}")
+            raise MalformedError(f"unknown field {str(name)[:32]!r:.32}; the fields are {', '.join(known)}")

@@ -162,7 +162,7 @@ class Node:
             return TransportError(f"{self.url}: HTTP status {status} without a JSON-RPC response")
         # A node checks the host name before it reads the request. A proxy's 403 may come after forwarding it.
         wrong_host = status == HTTPStatus.FORBIDDEN and "rpc.hosts" in reason
-        message = f"{self.url}: HTTP status {status}: {self._redact(reason)!r}"
+        message = f"{self.url}: HTTP status {status}: {self._redact(reason)[:600]!r}"
         return TransportError(message, sent=not wrong_host, retryable=not wrong_host)
 
 

@@ -172,6 +172,11 @@ pub(super) fn read_with_generations(
 }
 
 fn parse(line: &str) -> Result<(ChainId, Acknowledged, Generation), String> {
+    // Errors quote the line's values.
+    const MAX_LINE_BYTES: usize = 4096;
+    if line.len() > MAX_LINE_BYTES {
+        return Err(format!("it is longer than {MAX_LINE_BYTES} bytes"));
+    }
     let line: Line = serde_json::from_str(line).map_err(|error| error.to_string())?;
     if line.status != COMMITTED {
         return Err(format!("status {:?}: expected {COMMITTED:?}", line.status));
