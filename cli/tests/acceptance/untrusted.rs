@@ -1,4 +1,4 @@
-//! What the command line gives a node that it cannot trust, and what it makes of text from that node and from users.
+//! The command line's requests to an untrusted node, and its handling of text from that node and from users.
 
 use crate::command::{Said, run, text};
 use crate::http::post;

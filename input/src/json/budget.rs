@@ -7,7 +7,7 @@ use super::tokens::tokens;
 pub const MAX_TOKENS: usize = 1 << 24;
 /// The tokens that a text may have beyond one for each of its bytes.
 const SPARE_TOKENS: usize = 1 << 16;
-/// What an object counts for. In a tree, it takes as much memory as this many scalars.
+/// The weight of an object. In a tree, it takes as much memory as this many scalars.
 const OBJECT_TOKENS: usize = 16;
 /// The same for an array.
 const ARRAY_TOKENS: usize = 4;

@@ -15,7 +15,7 @@ use crate::view::{Bookmark, Position};
 use std::collections::BTreeMap;
 use witan_types::{GroupId, Height};
 
-/// What a node knows of the slots of the shards that it hosts.
+/// The history of slot ownership in the shards that a node hosts.
 pub trait Tenures {
     /// The source of each move to a shard, with the shard's block after which it held the slots.
     fn gains(&self, group: GroupId) -> Vec<(GroupId, Height)>;

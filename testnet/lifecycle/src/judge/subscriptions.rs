@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How far a mirror's position in a quiet shard may trail its latest change. It covers the longest fault.
 const MAX_SKEW_US: u64 = 15_000_000;
 
-/// What a subscriber has been told since it last scanned, or started without positions.
+/// A subscriber's copy of a prefix, built since it last scanned, or started without positions.
 struct Mirror<'a> {
     opened_us: u64,
     /// It has received a change that was made after this time.

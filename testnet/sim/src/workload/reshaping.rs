@@ -1,4 +1,4 @@
-//! What operators do to the shards of a network of a drawn shape.
+//! Operators add, empty, refill and drain the shards of a network of a drawn shape.
 //!
 //! First the network *ages*: without clients or faults, shards are added and drained until their numbers reach the drawn
 //! one. Then shards are added, emptied, refilled and drained in any order.
