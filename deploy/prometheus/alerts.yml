@@ -37,6 +37,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not voting"
           description: Run witan explain against the node.
+      - alert: WitanBrokenChannel
+        expr: witan_problem{reason="BROKEN_CHANNEL"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hosts a shard that a recovery has cut off from another"
+          description: Run witan chain repair.
       - alert: WitanSignerUnavailable
         expr: witan_problem{reason="SIGNER_UNAVAILABLE"} == 1
         for: 1m

@@ -25,6 +25,7 @@ UNSTAGED = {
     "WitanCertificateExpiring",
     "WitanCertificateInvalid",
     "WitanReloadFailed",
+    "WitanBrokenChannel",
     "WitanSignerUnavailable",
     "WitanSignerRefuses",
 }

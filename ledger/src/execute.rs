@@ -1,7 +1,7 @@
 //! Block execution. Its result depends only on the previous state and the block, so every node computes the same.
 //!
 //! `block.rs` lists a block's phases. Each protocol (`two_phase`, `witness`, `moves`, `expiry`, `governance`, `shards`,
-//! `epochs`) is a struct of references to the tables that it may touch, which `state.rs` hands out.
+//! `epochs`, `repair`) is a struct of references to the tables that it may touch, which `state.rs` hands out.
 
 mod block;
 pub(crate) mod contracts;
@@ -15,6 +15,7 @@ mod moves;
 mod overlay;
 mod pending;
 mod prepared;
+mod repair;
 mod runner;
 mod shards;
 mod simulate;

@@ -20,6 +20,7 @@ pub(crate) mod ownership;
 pub(crate) mod participant;
 pub(crate) mod reading;
 pub(crate) mod recovery;
+pub(crate) mod repairs;
 pub(crate) mod routes;
 pub(crate) mod tenure;
 pub(crate) mod verdicts;

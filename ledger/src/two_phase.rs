@@ -5,6 +5,7 @@ mod tests;
 
 pub use crate::model::faults::PlantedFault;
 pub use crate::model::messages::Message;
+pub use crate::model::messages::repair::RepairMessage;
 pub use crate::model::messages::three_phase::{Attempt, Case, ThreePhaseMessage};
 pub use crate::model::messages::two_phase::{Answer, Decision, Expiry, Refusal, Route};
 pub use crate::tables::attempts::AttemptRecord;

@@ -16,7 +16,7 @@ use witan_ledger::configuration::{
 use witan_ledger::moves::{Chunk, Move, MoveMessage, Owners, Report};
 use witan_ledger::shards::{ShardList, ShardMessage};
 use witan_ledger::two_phase::Expiry;
-use witan_ledger::two_phase::{Answer, Decision, Message, Refusal};
+use witan_ledger::two_phase::{Answer, Decision, Message, Refusal, RepairMessage};
 use witan_ledger::{Entry, FailureReason, SlotMap, TransactionOutcome, Value, Version};
 use witan_types::codec::encode;
 use witan_types::contract::{CallCause, CallFailure, CallResult, Descriptor, address};
@@ -253,6 +253,20 @@ fn protocol_6_three_phase() -> Vec<String> {
     ]
 }
 
+fn protocol_7_repairs() -> Vec<String> {
+    let (group, other, outgoing, incoming, id) = (GroupId(1), GroupId(2), 3, 4, TxId(Hash([7; 32])));
+    let resume = RepairMessage::Resume { other, epoch: Epoch(5), outgoing, incoming };
+    vec![
+        line(
+            "action-repair-channels",
+            &Action::RepairChannels { group, other, outgoing, incoming, commits: vec![id] },
+        ),
+        line("repair-commit", &Message::Repair(RepairMessage::Commit { coordinator: other, ids: vec![id] })),
+        line("repair-resume", &Message::Repair(resume)),
+        line("repair-inquire", &Message::Repair(RepairMessage::Inquire { id, attempt: 2, consumed: 6 })),
+    ]
+}
+
 fn protocol_6_force() -> Vec<String> {
     let force = |value| Op::Force { key: "k".into(), value };
     let (contract, admin) = (Account(PublicKey([2; 32])), Some(Account(PublicKey([1; 32]))));
@@ -306,6 +320,7 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         &protocol_6_contracts(),
         &protocol_6_force(),
         &protocol_6_three_phase(),
+        &protocol_7_repairs(),
     ]
     .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");

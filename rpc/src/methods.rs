@@ -513,6 +513,18 @@ methods! {
     } -> view::LockPage, "items (key, txId, mode: read, write or add, delta for an add, sinceHeight), grouped by transaction, and nextCursor.",
         {"group": 1}, costs 20;
 
+    /// Lists a hosted shard's transactions that a forced recovery may have split between it and another shard. A page
+    /// searches up to 128 blocks, newest first.
+    "shard_listInDoubt" ListInDoubt {
+        /// The hosted shard.
+        group "group": GroupId,
+        /// The other shard.
+        other "other": GroupId,
+        /// The `next` of the previous page.
+        from "from": Option<Height>,
+    } -> view::InDoubtPage, "prepared, applied, next and pruned.",
+        {"group": 1, "other": 2}, costs 50;
+
     /// Returns the sizes and limits of this node's mempools.
     "mempool_status" GetMempool {
         /// One group. Default: all groups.

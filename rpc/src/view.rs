@@ -42,8 +42,8 @@ pub use listing::{
     SignedMessageView, SimulatedState, SimulationView, TransactionPage, WriteView,
 };
 pub use membership::{
-    ChannelView, EpochLinks, GroupMembership, HostedGroup, MembershipView, RecoveryAccepted, RootRecovery,
-    SignerFault, SignerPage, SignerView, Standing, ValidatorEntry, ValidatorState,
+    ChannelView, EpochLinks, GroupMembership, HostedGroup, InDoubtPage, MembershipView, RecoveryAccepted,
+    RootRecovery, SignerFault, SignerPage, SignerView, Standing, ValidatorEntry, ValidatorState,
 };
 pub use moves::{
     HandoffPage, HandoffView, HotKey, MoveList, MoveState, MoveView, RebalancerView, ShardChange, ShardState,

@@ -7,7 +7,7 @@ use crate::crypto::PublicKey;
 use crate::genesis::json::{hex_prefix, hex32, text, text_list};
 use crate::genesis::{EngineKind, GenesisValidator, MAX_GROUPS, MAX_NAME_BYTES};
 use crate::hash::Hash;
-use crate::ids::{BlockId, Epoch, GroupId, Height, NodeId, ValidatorIndex};
+use crate::ids::{BlockId, Epoch, GroupId, Height, NodeId, TxId, ValidatorIndex};
 use crate::transaction::MAX_KEY_BYTES;
 use borsh::io::{Error, ErrorKind, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -41,6 +41,8 @@ pub const REPAIRS_PROTOCOL: u32 = 7;
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
 pub const MAX_ACTION_ACCOUNTS: usize = 256;
+/// The maximum number of transactions that one repair commits.
+pub const MAX_REPAIR_COMMITS: usize = 256;
 
 /// Identifies one unbroken consensus log of a validator in a group. A node draws a new ID when it loses its log, and
 /// votes only in epochs that list the ID that it holds.
@@ -265,6 +267,23 @@ pub enum Action {
         /// Bytes per shard and minute of block time, up to 2^40, or 0 for no limit.
         bytes_per_minute: u64,
     },
+    /// Reconnects two shards between which a forced recovery has lost messages, and releases their orphaned locks.
+    RepairChannels {
+        /// The shard with the lower number.
+        group: GroupId,
+        /// The other shard.
+        other: GroupId,
+        /// The position below which the messages from `group` to `other` are skipped.
+        outgoing: u64,
+        /// The position below which the messages from `other` to `group` are skipped.
+        incoming: u64,
+        /// The prepared transactions to apply instead of releasing them. A list of 256 may be incomplete, so the action
+        /// then does nothing else.
+        #[serde(with = "text_list")]
+        #[cfg_attr(feature = "schema", schemars(with = "Vec<TxId>"))]
+        #[borsh(deserialize_with = "bounded::<MAX_REPAIR_COMMITS, _, _>")]
+        commits: Vec<TxId>,
+    },
 }
 
 impl Action {
@@ -302,6 +321,7 @@ impl Action {
             Action::AllowWriter { .. } | Action::OpenPrefix { .. } => LEASES_PROTOCOL,
             Action::StartGeneration { .. } | Action::SetSpares { .. } => GENERATIONS_PROTOCOL,
             Action::SetOpenBudget { .. } => BUDGET_PROTOCOL,
+            Action::RepairChannels { .. } => REPAIRS_PROTOCOL,
             _ => ACTIONS_PROTOCOL,
         }
     }

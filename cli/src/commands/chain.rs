@@ -7,6 +7,7 @@ mod configuration;
 mod evidence;
 mod light;
 mod recover;
+mod repair;
 mod spares;
 
 use crate::commands::contact::Contact;

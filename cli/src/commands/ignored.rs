@@ -30,7 +30,7 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["tx list", "state account"], &["hex"]),
     (&["state watch"], &["at"]),
     (&["chain config", "chain evidence", "chain upgrade", "chain signers", "chain followers"], &["group"]),
-    (&["chain acl"], &["group"]),
+    (&["chain acl", "chain repair"], &["group"]),
     (&["tx delete-prefix"], &["expires", "wait"]),
     (&["validator rejoin"], &["rpc", "rpc-ca", "dir", "name"]),
 ];

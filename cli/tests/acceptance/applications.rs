@@ -37,7 +37,7 @@ async fn writer(testnet: &Testnet, first: usize) -> Writer {
 }
 
 /// A key with this prefix that a shard owns at genesis.
-fn key_in(testnet: &Testnet, shard: u32, prefix: &str) -> String {
+pub(crate) fn key_in(testnet: &Testnet, shard: u32, prefix: &str) -> String {
     let genesis = testnet.genesis();
     let is_own = |key: &String| first_owner(&genesis, slot_of(&Key::from(key.as_str()))).0 == shard;
     (0..1_000).map(|number| format!("{prefix}{number}")).find(is_own).unwrap()

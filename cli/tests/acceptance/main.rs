@@ -59,6 +59,7 @@ mod recovery_plans;
 mod rehosting;
 mod released_homes;
 mod released_surface;
+mod repair;
 mod seed;
 mod setup;
 mod shards;

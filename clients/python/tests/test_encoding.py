@@ -93,6 +93,11 @@ class EncodingTest(unittest.TestCase):
             ("outcome-check-failed", wire.RESULT, ("checkFailed", {"check": 3, "aborted": True})),
             ("action-allow-writer", ACTION, ("allowWriter", grant)),
             ("action-set-open-budget", ACTION, ("setOpenBudget", {"bytesPerMinute": 1 << 20})),
+            (
+                "action-repair-channels",
+                ACTION,
+                ("repairChannels", {"group": 1, "other": 2, "outgoing": 3, "incoming": 4, "commits": [b"\x07" * 32]}),
+            ),
             ("action-open-prefix", ACTION, ("openPrefix", {"prefix": b"app/"})),
         ]:
             self.assertEqual(codec.write(value).hex(), vectors[name], name)

@@ -130,6 +130,7 @@ const recovery = struct({
   blockId: hash,
   members: list(struct({ place: u16, validator, log: hash }), MAX_VALIDATORS),
 });
+const MAX_REPAIR_COMMITS = 256;
 const ranges = list(struct({ first: u16, last: u16, to: u32 }), MAX_ACTION_RANGES);
 export const action = choice("type", {
   upgrade: { protocol: u32 },
@@ -156,6 +157,7 @@ export const action = choice("type", {
   startGeneration: { recovery, generation: u32 },
   setSpares: { group: u32, limited: bool, places: list(u16, MAX_VALIDATORS) },
   setOpenBudget: { bytesPerMinute: u64 },
+  repairChannels: { group: u32, other: u32, outgoing: u64, incoming: u64, commits: list(hash, MAX_REPAIR_COMMITS) },
 });
 export const change = struct({
   version: u64,

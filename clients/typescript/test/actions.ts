@@ -49,4 +49,8 @@ export const ACTIONS: [Action, string][] = [
   ],
   [{ type: "setSpares", group: 4, limited: true, places: [3] }, "16 04000000 01 01000000 0300"],
   [{ type: "setOpenBudget", bytesPerMinute: 1n << 20n }, "17 0000100000000000"],
+  [
+    { type: "repairChannels", group: 1, other: 2, outgoing: 3n, incoming: 4n, commits: [] },
+    "18 01000000 02000000 0300000000000000 0400000000000000 00000000",
+  ],
 ];

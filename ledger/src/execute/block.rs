@@ -45,6 +45,7 @@ pub(crate) fn execute_block(
     block.fuel.start_shared(RETRY_FUEL);
     state.two_phase(&mut block).settle_due();
     state.two_phase(&mut block).appeal_due();
+    state.two_phase(&mut block).inquire_due();
     block.leave_room();
     block.fuel.start_transactions();
     execute_transactions(state, &mut block, payload, seen);
@@ -147,6 +148,7 @@ fn handle(
         Message::Shard(message) => state.shard().on_message(source, message),
         Message::ThreePhase(message) if is_root => state.witness().on_message(source, message, block.height),
         Message::ThreePhase(message) => state.two_phase(block).on_three_phase(source, message),
+        Message::Repair(message) => state.two_phase(block).on_repair(source, message),
         Message::Opened { base } => state.boundary().on_opened(source, epoch, base),
         Message::Configure(_) | Message::Close(_) | Message::Access(_) if source != GroupId::ROOT => {}
         Message::Configure(parameters) => state.shard().on_parameters(parameters),

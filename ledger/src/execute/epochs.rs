@@ -9,6 +9,7 @@ use crate::tables::access::Access;
 use crate::tables::channels::Channels;
 use crate::tables::directory::registry::Registry;
 use crate::tables::epochs::Epochs;
+use std::collections::BTreeSet;
 use witan_types::{BlockId, Epoch, GroupId, Header, Height};
 
 pub(super) struct Boundary<'a> {
@@ -27,8 +28,13 @@ impl Boundary<'_> {
         let (epoch, last) = (terms.epoch(), (base.height, base.id()));
         self.epochs.open(terms, base);
         self.on_opened(self.group.id, epoch, last);
-        let others = self.shards.iter().chain([&GroupId::ROOT]).filter(|group| **group != self.group.id);
-        self.channels.broadcast(others, &Message::Opened { base: last });
+        let mut others: BTreeSet<GroupId> = self.shards.iter().copied().chain([GroupId::ROOT]).collect();
+        if self.epochs.has(Rule::Repairs) {
+            // A new or leaving shard may be unlisted, and would take a missing message for a broken channel.
+            others.extend(self.channels.destinations());
+        }
+        others.remove(&self.group.id);
+        self.channels.broadcast(&others, &Message::Opened { base: last });
     }
 
     /// Handles the first block of a group's epoch.

@@ -97,6 +97,11 @@ impl Governance<'_> {
     fn full_channel(&self, change: &Change) -> Option<GroupId> {
         let bytes = match &change.kind {
             ChangeKind::Action(action) if Access::concerns(action) => encoded_length(action) + 1,
+            ChangeKind::Action(action @ Action::RepairChannels { group, other, .. }) => {
+                let is_full =
+                    |shard: &GroupId| !self.channels.has_room_for_prepare(*shard, encoded_length(action));
+                return [*group, *other].into_iter().find(is_full);
+            }
             ChangeKind::Action(_) => return None,
             ChangeKind::Parameters(_) | ChangeKind::Operators(_) => CONFIGURE_BYTES,
         };
@@ -134,6 +139,7 @@ impl Governance<'_> {
         let Ok(roster) = self.policy().roster_after(action) else { return };
         match action {
             Action::MoveSlots { ranges } => return self.moves().start(ranges),
+            Action::RepairChannels { .. } => return self.order_repair(action),
             Action::CancelMove { id } => return self.moves().cancel(*id),
             Action::DrainShard { group, ranges } => {
                 self.moves().start(ranges);
@@ -161,7 +167,7 @@ impl Governance<'_> {
                 generation,
             });
             if generation > 0 {
-                self.moves().cancel_all_of(recovery.group);
+                self.moves().cancel_where(|plan| plan.involves(recovery.group));
             }
         }
         if let Action::AddShard { group, .. } = action {

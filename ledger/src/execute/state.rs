@@ -14,6 +14,7 @@ use super::two_phase::TwoPhase;
 use super::view::LedgerView;
 use super::witness::{Witness, has_news};
 use crate::model::faults::{Planted, PlantedFault};
+use crate::model::rules::Rule;
 use crate::model::slots::SlotMap;
 use crate::tables::access::Access;
 use crate::tables::attempts::AttemptTable;
@@ -30,6 +31,7 @@ use crate::tables::moves::Moves;
 use crate::tables::moves::sender::Timeouts;
 use crate::tables::ownership::Ownership;
 use crate::tables::participant::ParticipantTable;
+use crate::tables::repairs::Repairs;
 use crate::tables::routes::Routes;
 use crate::tables::verdicts::VerdictTable;
 use std::fmt::Debug;
@@ -50,6 +52,7 @@ pub(crate) struct GroupState {
     access: Access,
     expiries: ExpiryIndex,
     channels: Channels,
+    repairs: Repairs,
     locks: LockTable,
     coordinator: CoordinatorTable,
     participant: ParticipantTable,
@@ -82,6 +85,7 @@ impl GroupState {
             access: Access::default(),
             expiries: ExpiryIndex::default(),
             channels: Channels::default(),
+            repairs: Repairs::default(),
             locks: LockTable::new(prepare_timeout_ms),
             coordinator: CoordinatorTable::default(),
             participant: ParticipantTable::default(),
@@ -153,6 +157,10 @@ impl GroupState {
         &self.channels
     }
 
+    pub(crate) fn repairs(&self) -> &Repairs {
+        &self.repairs
+    }
+
     pub(crate) fn locks(&self) -> &LockTable {
         &self.locks
     }
@@ -179,6 +187,13 @@ impl GroupState {
         self.channels.is_fenced(envelope) && !self.group.planted.is(PlantedFault::NoEpochFence)
     }
 
+    /// Whether execution ignores an envelope until operators repair its channel.
+    pub(crate) fn awaits_repair(&self, envelope: &Envelope) -> bool {
+        self.epochs.has(Rule::Repairs)
+            && self.repairs.follows_recovery(&self.channels, envelope)
+            && self.repairs.shows_loss(&self.channels, envelope)
+    }
+
     /// Whether a transaction has ended at the former owner of one of this shard's slots.
     pub(crate) fn is_inherited(&self, id: TxId, expires_at_ms: u64) -> bool {
         self.moves.has_inherited(&self.group.expiry_of(id, expires_at_ms))
@@ -192,6 +207,7 @@ impl GroupState {
             self.attempts.next_due_ms(),
             has_news(&self.verdicts, self.directory()).then_some(0),
             self.moves.next_due_ms(self.move_timeouts()),
+            self.repairs.unfinished().next().map(|_| 0),
             self.directory().next_invitation_ms(),
             self.sweeper().next_due_ms(),
         ];
@@ -224,6 +240,7 @@ impl GroupState {
             effects: &mut self.effects,
             routes: &mut self.routes,
             channels: &mut self.channels,
+            repairs: &mut self.repairs,
             group,
             parameters: self.configuration.parameters(),
         }
@@ -290,6 +307,11 @@ impl GroupState {
         }
         if self.group.planted.is(PlantedFault::GapsAreConsumed) {
             self.channels.skip_gap(envelope);
+        }
+        // An acknowledgement from beyond a gap would make the envelopes in the gap look like a loss.
+        let leaves_gap = envelope.contents.first > self.channels.consumed(envelope.source());
+        if (leaves_gap && self.epochs.has(Rule::Repairs)) || self.awaits_repair(envelope) {
+            return &[];
         }
         let unseen = self.channels.receive(envelope);
         let replays = self.group.planted.is(PlantedFault::NoReplayCursor);

@@ -22,6 +22,7 @@ use crate::tables::coordinator::CoordinatorTable;
 use crate::tables::effects::EffectsTable;
 use crate::tables::locks::{Holder, Outcome, Request};
 use crate::tables::participant::ParticipantTable;
+use crate::tables::repairs::Repairs;
 use crate::tables::routes::Routes;
 use witan_types::contract::CallFailure;
 use witan_types::genesis::Parameters;
@@ -47,6 +48,7 @@ pub(super) struct TwoPhase<'a, 'v> {
     pub(super) effects: &'a mut EffectsTable,
     pub(super) routes: &'a mut Routes,
     pub(super) channels: &'a mut Channels,
+    pub(super) repairs: &'a mut Repairs,
     pub(super) group: &'a Group,
     pub(super) parameters: &'a Parameters,
     /// The block's time; Unix milliseconds.

@@ -8,7 +8,7 @@ use crate::tables::channels::Sent;
 use crate::tables::coordinator::CoordinatorRecord;
 use crate::tables::locks::HeldLock;
 use crate::tables::participant::ParticipantRecord;
-use witan_types::{Envelope, GroupId, Height, Key, Seal, TxId, Wire};
+use witan_types::{Envelope, Epoch, GroupId, Height, Key, Seal, TxId, Wire};
 
 impl<S: Store> Ledger<S> {
     /// The number of a group's messages that were consumed here, and so the position of its next one.
@@ -19,6 +19,21 @@ impl<S: Store> Ledger<S> {
     /// How many messages to a group it has acknowledged.
     pub fn acknowledged(&self, destination: GroupId) -> u64 {
         self.state.channels().acknowledged(destination)
+    }
+
+    /// Whether an envelope shows that a recovery has dropped blocks of its source on which this shard has acted.
+    pub fn shows_loss(&self, envelope: &Envelope) -> bool {
+        self.state.repairs().shows_loss(self.state.channels(), envelope)
+    }
+
+    /// Whether execution ignores an envelope until operators repair its channel.
+    pub fn awaits_repair(&self, envelope: &Envelope) -> bool {
+        self.state.awaits_repair(envelope)
+    }
+
+    /// Whether a loss that an envelope of this epoch showed is settled, by a repair or by its source's retirement.
+    pub fn is_repaired(&self, source: GroupId, epoch: Epoch) -> bool {
+        epoch <= self.state.repairs().epoch(source) || self.state.channels().is_closed(source)
     }
 
     /// The number of prepares that the next block may send to a group.

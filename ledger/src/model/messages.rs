@@ -1,6 +1,7 @@
 //! The messages that groups send each other through channels. The order of an enum's variants is part of the format.
 
 pub(crate) mod moves;
+pub(crate) mod repair;
 pub(crate) mod shards;
 pub(crate) mod three_phase;
 pub(crate) mod two_phase;
@@ -10,6 +11,7 @@ use super::rules::Rule;
 use super::value::{FailureReason, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use moves::MoveMessage;
+use repair::RepairMessage;
 use shards::ShardMessage;
 use std::fmt::Debug;
 use three_phase::ThreePhaseMessage;
@@ -75,6 +77,8 @@ pub enum Message {
     Shard(ShardMessage),
     /// A step of three-phase commit.
     ThreePhase(ThreePhaseMessage),
+    /// A step of repairing the channels between two shards.
+    Repair(RepairMessage),
 }
 
 impl Message {
@@ -108,6 +112,7 @@ impl Message {
             },
             Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_) => Rule::Moves.since(),
             Message::ThreePhase(_) => Rule::ThreePhase.since(),
+            Message::Repair(_) => Rule::Repairs.since(),
             _ => FIRST_PROTOCOL,
         }
     }

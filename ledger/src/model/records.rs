@@ -43,6 +43,7 @@ const WRITE_RULES: u8 = b'X';
 const GENERATION: u8 = b'J';
 const SPARES: u8 = b'Q';
 const OPEN_BUDGET: u8 = b'a';
+const REPAIR: u8 = b'r';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
 // After the transfers, and like `ENDED`.
@@ -137,6 +138,8 @@ pub enum Record {
     Attempt(TxId),
     /// In the root group, its decision on a three-phase attempt.
     Verdict(Case),
+    /// In a shard, the latest repair of its channels with another.
+    Repair(GroupId),
 }
 
 impl Record {
@@ -162,6 +165,7 @@ impl Record {
             Record::Parameters => vec![0, PARAMETERS],
             Record::Validator(place) => [&[0, VALIDATOR][..], &place.0.to_be_bytes()].concat(),
             Record::Fence(group) => of_group(FENCE, group),
+            Record::Repair(group) => of_group(REPAIR, group),
             Record::Group(group) => of_group(GROUP, group),
             Record::OwnEpoch => vec![0, OWN_EPOCH],
             Record::Roster => vec![0, ROSTER],
@@ -222,6 +226,7 @@ impl Record {
             PARAMETERS if rest.is_empty() => Some(Record::Parameters),
             VALIDATOR => place().map(Record::Validator),
             FENCE => group().map(Record::Fence),
+            REPAIR => group().map(Record::Repair),
             GROUP => group().map(Record::Group),
             OWN_EPOCH if rest.is_empty() => Some(Record::OwnEpoch),
             ROSTER if rest.is_empty() => Some(Record::Roster),

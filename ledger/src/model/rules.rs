@@ -34,6 +34,8 @@ pub(crate) enum Rule {
     Contracts,
     /// A devnet's first account may force writes.
     Force,
+    /// A channel that a recovery has broken stops until operators repair it.
+    Repairs,
     /// Transactions may select three-phase commit, and groups obey its messages.
     ThreePhase,
     /// A move's deadlines scale with the base timeout.
@@ -52,6 +54,7 @@ impl Rule {
             Rule::Leases | Rule::NamedChecks => LEASES_PROTOCOL,
             Rule::Generations => GENERATIONS_PROTOCOL,
             Rule::OpenBudget | Rule::MeteredReads | Rule::ExpiryReserves => BUDGET_PROTOCOL,
+            Rule::Repairs => REPAIRS_PROTOCOL,
             Rule::Contracts => CONTRACTS_PROTOCOL,
             Rule::Force => FORCE_PROTOCOL,
             Rule::ThreePhase => THREE_PHASE_PROTOCOL,

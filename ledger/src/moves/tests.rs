@@ -8,6 +8,7 @@ mod generations;
 mod leases;
 mod network;
 mod reads;
+mod repairs;
 mod shards;
 mod three_phase;
 

@@ -66,7 +66,7 @@ impl Wire for Sent {
 
 /// The value of [`Record::Fence`].
 #[derive(BorshSerialize, BorshDeserialize)]
-struct Fence(Epoch);
+pub(super) struct Fence(pub(super) Epoch);
 
 impl Wire for Fence {
     const MAX_BYTES: usize = 8;
@@ -134,6 +134,29 @@ impl Channels {
         unseen
     }
 
+    /// Treats a group's messages below a position as consumed.
+    pub(crate) fn skip_incoming(&mut self, source: GroupId, position: u64) {
+        if position > self.consumed(source) {
+            let incoming = self.incoming.entry(source).or_default();
+            incoming.consumed = position;
+            self.changes.put(Record::Incoming(source), incoming);
+        }
+    }
+
+    /// Gives the next message to a group at least this position.
+    pub(crate) fn skip_outgoing(&mut self, destination: GroupId, position: u64) {
+        if position > self.sent(destination) {
+            let outgoing = self.outgoing.entry(destination).or_default();
+            outgoing.next = position;
+            self.changes.put(Record::Outgoing(destination), outgoing);
+        }
+    }
+
+    /// The groups to which anything was ever sent.
+    pub(crate) fn destinations(&self) -> impl Iterator<Item = GroupId> {
+        self.outgoing.keys().copied()
+    }
+
     /// A mutant: treats the messages that are missing before an envelope as consumed.
     pub(crate) fn skip_gap(&mut self, envelope: &Envelope) {
         let incoming = self.incoming.entry(envelope.source()).or_default();
@@ -181,7 +204,12 @@ impl Channels {
     /// Whether one more message fits into what the current block sends to a group. Replies always do, because a block
     /// receives no more messages than it may send.
     pub(crate) fn has_room_for_message(&self, destination: GroupId) -> bool {
-        self.drafts.get(&destination).is_none_or(|draft| draft.messages.len() < MAX_ENVELOPE_MESSAGES)
+        self.has_room_for_messages(destination, 1)
+    }
+
+    /// Whether this many small messages fit into what the current block sends to a group.
+    pub(crate) fn has_room_for_messages(&self, destination: GroupId, count: usize) -> bool {
+        self.drafted(destination) + count <= MAX_ENVELOPE_MESSAGES
     }
 
     /// The number of messages that the current block sends to a group so far.

@@ -78,6 +78,11 @@ impl ParticipantRecord {
         }
     }
 
+    /// Whether it holds locks until this coordinator's decision.
+    pub(crate) fn awaits(&self, coordinator: GroupId) -> bool {
+        self.coordinator == coordinator && self.undecided().is_some()
+    }
+
     /// Whether it has ended here, with no retry to follow.
     fn has_ended(&self) -> bool {
         !self.allows_retry() && self.undecided().is_none()
@@ -151,6 +156,14 @@ impl ParticipantTable {
             ParticipantStage::Prepared { taken_at_ms, .. } if taken_at_ms < before_ms => Some(*id),
             _ => None,
         })
+    }
+
+    /// The attempts that await a coordinator's decision, by ascending ID.
+    pub(crate) fn awaiting(&self, coordinator: GroupId, from: TxId) -> impl Iterator<Item = Holder> {
+        let records = self.transactions.range(from..).map(|(id, remembered)| (*id, &remembered.record));
+        records
+            .filter(move |(_, record)| record.awaits(coordinator))
+            .map(|(id, record)| Holder { id, attempt: record.attempt })
     }
 
     /// Whether one more transaction of a coordinator, which takes so many locks here, may be prepared and remembered.

@@ -2,6 +2,7 @@
 //! over one.
 
 pub mod configuration;
+pub mod in_doubt;
 pub mod transactions;
 
 use super::participant::{ParticipantRecord, ParticipantStage};

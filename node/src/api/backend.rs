@@ -464,6 +464,17 @@ impl Backend for NodeBackend {
         )
     }
 
+    async fn in_doubt(
+        &self,
+        group: GroupId,
+        other: GroupId,
+        from: Option<Height>,
+    ) -> Result<witan_rpc::InDoubtPage, RpcError> {
+        self.ledgers.unless_installing(
+            self.ledgers.expensive.run(|| self.reader.read_in_doubt(group, other, from)).await,
+        )
+    }
+
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
         across_moves(|| self.reader.read_account(account, at)).await
     }

@@ -108,6 +108,11 @@ impl<S: Store> Pipeline<S> {
         self.abandoned = kept;
     }
 
+    /// The shards whose channels with this one need a repair. An abandoned ledger is no evidence of that.
+    pub(crate) fn broken_channels(&self) -> Vec<GroupId> {
+        if self.abandoned.is_some() { Vec::new() } else { self.inbox.broken_channels(&self.cx.directory) }
+    }
+
     /// For each source group, the highest `count` of an envelope that this group may still execute.
     pub(crate) fn waiting(&self, count: fn(&Contents) -> u64) -> BTreeMap<GroupId, u64> {
         let logged = self.logged.envelopes().filter(|it| !self.cx.directory.is_dropped(&it.seal.outcome));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Directory, Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
 use witan_types::block::MAX_ENVELOPES;
-use witan_types::{Contents, Envelope, GroupId, codec::encoded_length};
+use witan_types::{Contents, Envelope, Epoch, GroupId, codec::encoded_length};
 
 /// Maximum number of inbox envelopes per source group. The source retransmits any that are dropped.
 const MAX_WAITING: usize = 256;
@@ -18,6 +18,9 @@ pub(crate) struct Inbox {
     waiting: BTreeMap<GroupId, BTreeMap<u64, Waiting>>,
     /// Groups that resent consumed messages, and so have missed the acknowledgement.
     missed_acks: BTreeSet<GroupId>,
+    /// Shards whose envelopes have shown a loss, each with the envelope's epoch. A broken channel's envelopes stay
+    /// unacknowledged, so their retransmission restores this after a restart.
+    losses: BTreeMap<GroupId, Epoch>,
 }
 
 /// An inbox entry.
@@ -35,6 +38,9 @@ impl Inbox {
     /// Adds an envelope unless it is stale. On overflow, drops the envelopes with the highest offsets.
     pub(crate) fn insert<S: Store>(&mut self, envelope: Arc<Envelope>, ledger: &Ledger<S>) {
         let (source, first) = (envelope.source(), envelope.contents.first);
+        if ledger.shows_loss(&envelope) {
+            self.losses.insert(source, envelope.seal.outcome.epoch);
+        }
         if !is_useful(&envelope, ledger) {
             if !envelope.contents.messages.is_empty() {
                 self.missed_acks.insert(source);
@@ -58,6 +64,7 @@ impl Inbox {
 
     /// Drops the envelopes that the latest block made stale.
     pub(crate) fn on_executed<S: Store>(&mut self, ledger: &Ledger<S>) {
+        self.losses.retain(|source, epoch| !ledger.is_repaired(*source, *epoch));
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| is_useful(&waiting.envelope, ledger));
         }
@@ -65,6 +72,8 @@ impl Inbox {
 
     /// Drops the envelopes of blocks that a recovery has dropped.
     pub(crate) fn on_directory(&mut self, directory: &Directory) {
+        // A later recovery may have kept the missing blocks. If not, its envelopes show the loss again.
+        self.losses.retain(|source, epoch| directory.recoveries(*source, *epoch).next().is_none());
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| !directory.is_dropped(&waiting.envelope.seal.outcome));
         }
@@ -83,6 +92,12 @@ impl Inbox {
             *entry = count(&envelope.contents).max(*entry);
         }
         highest
+    }
+
+    /// The shards whose channels with this one a recovery has broken.
+    pub(crate) fn broken_channels(&self, directory: &Directory) -> Vec<GroupId> {
+        let was_recovered = |shard: &GroupId| directory.recoveries(*shard, Epoch(0)).next().is_some();
+        self.losses.keys().copied().filter(was_recovered).collect()
     }
 
     /// Removes and returns the groups that have missed an acknowledgement.
@@ -134,7 +149,7 @@ impl Inbox {
     /// Whether any channel has messages at its cursor, which calls for a block.
     fn has_messages(&self, cursors: &Cursors) -> bool {
         let has_next = |source: &GroupId, waiting: &BTreeMap<u64, Waiting>| {
-            let next = waiting.get(&cursors.get(source).copied().unwrap_or(0));
+            let next = at_cursor(waiting, cursors.get(source).copied().unwrap_or(0));
             next.is_some_and(|waiting| !waiting.envelope.contents.messages.is_empty())
         };
         self.waiting.iter().any(|(source, waiting)| has_next(source, waiting))
@@ -159,7 +174,8 @@ impl Inbox {
         while !sources.is_empty() {
             sources.retain(|source| {
                 let cursor = cursors.entry(**source).or_default();
-                let Some(next) = self.waiting.get(source).and_then(|waiting| waiting.get(cursor)) else {
+                let Some(next) = self.waiting.get(source).and_then(|waiting| at_cursor(waiting, *cursor))
+                else {
                     return false;
                 };
                 let contents = &next.envelope.contents;
@@ -180,12 +196,18 @@ impl Inbox {
     }
 }
 
+/// The envelope that continues a channel. After a repair, the cursor may be in the middle of one.
+fn at_cursor(waiting: &BTreeMap<u64, Waiting>, cursor: u64) -> Option<&Waiting> {
+    let (first, found) = waiting.range(..=cursor).next_back()?;
+    (*first == cursor || found.envelope.contents.next() > cursor).then_some(found)
+}
+
 /// Whether an envelope has unconsumed messages or a new acknowledgement.
 pub(super) fn is_useful<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> bool {
     let (source, contents) = (envelope.source(), &envelope.contents);
     let has_news =
         contents.next() > ledger.consumed(source) || contents.consumed > ledger.acknowledged(source);
-    has_news && !ledger.is_retired(envelope)
+    has_news && !ledger.is_retired(envelope) && !ledger.awaits_repair(envelope)
 }
 
 #[cfg(test)]

@@ -53,6 +53,8 @@ export function describeAction(action, validators) {
       return action.bytesPerMinute === 0
         ? "Remove the budget of unlisted signers"
         : `Limit unlisted signers to ${plural(action.bytesPerMinute, "byte")} per shard and minute`;
+    case "repairChannels":
+      return `Repair the channels between shards ${action.group} and ${action.other}`;
     case "allowFollower":
       return `${action.allowed ? "Admit" : "Remove"} follower ${short(action.node)}`;
     case "enrol":

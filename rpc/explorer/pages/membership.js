@@ -37,10 +37,10 @@ function Roster({ membership }) {
 
 /** @param {{ configuration: ConfigurationView, membership?: MembershipView }} props */
 function Approvals({ configuration, membership }) {
-  const { approvals, actionApprovals = [], newerActionApprovals = [], parameters } = configuration;
+  const { approvals, actionApprovals = [], newerActionApprovals = [], protocol7Approvals = [], parameters } = configuration;
   const { threshold } = membership?.authority ?? configuration.operators;
   const validators = membership?.validators.map(({ place, validator }) => ({ place, name: validator.name })) ?? [];
-  const pending = [...approvals, ...actionApprovals, ...newerActionApprovals];
+  const pending = [...approvals, ...actionApprovals, ...newerActionApprovals, ...protocol7Approvals];
   const rows = pending.map(({ change, hash, operators }) => [
     wrapped(describeChange(change, parameters, validators)),
     html`<span class="num">${operators.length} of ${threshold}</span>`,

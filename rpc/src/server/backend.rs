@@ -256,6 +256,16 @@ pub trait Backend: Followed {
         Err(RpcError::Unsupported { what: "slot moves".into() })
     }
 
+    /// A page of a shard's transactions that a forced recovery may have split between it and `other`.
+    async fn in_doubt(
+        &self,
+        _group: GroupId,
+        _other: GroupId,
+        _from: Option<Height>,
+    ) -> Result<crate::view::InDoubtPage, RpcError> {
+        Err(RpcError::Unsupported { what: "repairs".into() })
+    }
+
     /// A shard's keys and recent load by slot.
     async fn slot_load(&self, _group: GroupId) -> Result<crate::view::SlotLoad, RpcError> {
         Err(RpcError::Unsupported { what: "slot moves".into() })

@@ -71,7 +71,7 @@ reads_any_key! {
     methods::GetEpochLinks, methods::ListSigners, methods::ListWriteRules, methods::ListTransactions,
     methods::GetSlot, methods::GetLoad, methods::ListLocks, methods::GetMempool, methods::GetNetInfo,
     methods::GetPeers, methods::GetConsensus, methods::GetValidators, methods::ListEvidence,
-    methods::ListFaults, subscriptions::SubscribeConsensus
+    methods::ListInDoubt, methods::ListFaults, subscriptions::SubscribeConsensus
 }
 
 impl Rule for methods::Recover {}

@@ -25,6 +25,9 @@ pub struct ConfigurationView {
     /// The same for actions of protocol version 6, which earlier clients cannot decode.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newer_action_approvals: Vec<ApprovalView>,
+    /// The same for actions of protocol version 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub protocol7_approvals: Vec<ApprovalView>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
@@ -33,7 +36,7 @@ pub struct ConfigurationView {
 impl ConfigurationView {
     /// The approved actions of all protocol versions that have not taken effect.
     pub fn pending_actions(&self) -> impl Iterator<Item = &ApprovalView> {
-        self.action_approvals.iter().chain(&self.newer_action_approvals)
+        self.action_approvals.iter().chain(&self.newer_action_approvals).chain(&self.protocol7_approvals)
     }
 }
 

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
-    Account, BlockId, EngineKind, Epoch, GroupId, Hash, Height, LogId, NodeId, Operators, ValidatorIndex,
+    Account, BlockId, EngineKind, Epoch, GroupId, Hash, Height, LogId, NodeId, Operators, TxId,
+    ValidatorIndex,
 };
 
 /// The validators and each group's epoch: the result of `chain_getMembership`.
@@ -177,6 +178,10 @@ pub struct HostedGroup {
     /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
     #[serde(default)]
     pub failover_frozen: bool,
+    /// The shards that have lost blocks on which this one has acted, until operators repair their channels. Absent if
+    /// there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub broken_channels: Vec<GroupId>,
     /// Why this member's remote signer does not sign, if so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer_fault: Option<SignerFault>,
@@ -228,6 +233,21 @@ pub struct ChannelView {
     /// The further messages from it that wait for execution, while this group has a quorum.
     #[serde(default)]
     pub pending: u64,
+}
+
+/// The result of `shard_listInDoubt`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct InDoubtPage {
+    /// The transactions that hold locks in this shard until the other decides them. Only the first page lists them.
+    pub prepared: Vec<crate::parameter::IdText<TxId>>,
+    /// The transactions that this shard has committed or precommitted because of blocks that the other has lost. One may
+    /// be listed more than once.
+    pub applied: Vec<crate::parameter::IdText<TxId>>,
+    /// The `from` of the next page; null on the last page.
+    pub next: Option<Height>,
+    /// Whether the search ended at a block that this node has pruned, so that `applied` may be incomplete.
+    pub pruned: bool,
 }
 
 /// A page of the accounts that are allowed or have a quota: the result of `chain_listSigners`.

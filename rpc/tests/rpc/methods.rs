@@ -173,6 +173,7 @@ fn requests_of_shards() -> Vec<Request> {
             "shard_locks",
             vec![group, ("limit", json!(1)), ("cursor", Value::Null), ("encoding", json!("utf8"))],
         ),
+        ("shard_listInDoubt", vec![("group", json!(1)), ("other", json!(2)), ("from", json!(3))]),
     ]
 }
 

@@ -1,6 +1,6 @@
 //! The commands of `witan chain` that operators approve.
 
-use super::{access, acl, recover, spares};
+use super::{access, acl, recover, repair, spares};
 use crate::commands::governance::{self, Options};
 use crate::commands::validator;
 use crate::context::Context;
@@ -46,6 +46,9 @@ pub(super) enum What {
     /// Restart one or all groups that have lost their quorum for good; may lose unsealed blocks
     #[command(after_help = recover::EXAMPLE)]
     Recover(recover::Args),
+    /// Reconnect two shards after a forced recovery, and list the transactions in doubt
+    #[command(after_help = repair::EXAMPLE)]
+    Repair(repair::Args),
     /// List and change the accounts that may sign, and their quotas
     #[command(
         subcommand,
@@ -78,6 +81,7 @@ pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result
         }
         What::Spares(args) => spares::run(args, group, context).await,
         What::Recover(args) => recover::run(args, group, context).await,
+        What::Repair(args) => repair::run(args, context).await,
         What::Acl(what) => acl::run(what, context).await,
         What::Signers(what) => access::signers(what, context).await,
         What::Followers(what) => access::followers(what, context).await,

@@ -10,6 +10,7 @@ use witan_ledger::configuration::Roster;
 use witan_ledger::directory::Validator;
 use witan_planner::{GroupChange, Review};
 use witan_rpc::{ValidatorEntry, ValidatorState};
+use witan_types::action::MAX_REPAIR_COMMITS;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Action, Change, ChangeKind, GroupId, Hash, SlotAssignment, ValidatorIndex};
 
@@ -65,6 +66,7 @@ impl Plan {
             Action::AllowSigners { .. }
             | Action::SetQuota { .. }
             | Action::SetOpenBudget { .. }
+            | Action::RepairChannels { .. }
             | Action::AllowWriter { .. }
             | Action::OpenPrefix { .. }
             | Action::Recover { .. }
@@ -180,6 +182,9 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
         Action::MoveSlots { ranges } | Action::Rebalance { ranges, .. } => {
             format!("move slots: {}", describe_ranges(ranges))
         }
+        Action::RepairChannels { group, other, commits, .. } => {
+            describe_repair(*group, *other, commits.len())
+        }
         Action::CancelMove { id } => format!("cancel move {id}"),
         Action::AddShard { group, .. } => format!("add shard {group}"),
         Action::DrainShard { group, ranges } => {
@@ -201,6 +206,15 @@ fn describe_spares(group: GroupId, limited: bool, names: &str) -> String {
         (false, _) => format!("let group {group} recruit any validator"),
         (true, "") => format!("let group {group} recruit no spares"),
         (true, names) => format!("limit the spares of group {group} to {names}"),
+    }
+}
+
+fn describe_repair(group: GroupId, other: GroupId, commits: usize) -> String {
+    let shards = format!("between shards {group} and {other}");
+    match commits {
+        0 => format!("repair the channels {shards}"),
+        MAX_REPAIR_COMMITS => format!("apply {commits} of the prepared transactions {shards}"),
+        _ => format!("repair the channels {shards}, and apply {commits} of their prepared transactions"),
     }
 }
 

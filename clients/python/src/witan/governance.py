@@ -8,6 +8,7 @@ from .limits import MAX_GROUPS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_VALIDATORS, S
 
 MAX_OPERATORS = 64
 MAX_ACTION_ACCOUNTS = 256
+_MAX_REPAIR_COMMITS = 256
 MAX_PROTECTED_PREFIXES = 256
 MAX_GRANTS = 2048
 
@@ -58,5 +59,6 @@ ACTION = Choice(
     startGeneration=Fields(recovery=_RECOVERY, generation=U32),
     setSpares=Fields(group=U32, limited=BOOL, places=PLACES),
     setOpenBudget=Fields(bytesPerMinute=U64),
+    repairChannels=Fields(group=U32, other=U32, outgoing=U64, incoming=U64, commits=List(Hash, _MAX_REPAIR_COMMITS)),
 )
 CHANGE = Choice(parameters=PARAMETERS, operators=OPERATORS, action=ACTION)

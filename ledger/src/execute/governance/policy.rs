@@ -1,5 +1,6 @@
 //! The checks of the root group's transactions. They change nothing, so admission and recovery use them too.
 
+use crate::execute::repair;
 use crate::model::configuration::Roster;
 use crate::model::rules::Rule;
 use crate::model::value::FailureReason;
@@ -86,6 +87,9 @@ impl Policy<'_> {
     pub(crate) fn roster_after(&self, action: &Action) -> Result<Roster, String> {
         if let Some((recovery, generation)) = action.recovery() {
             self.directory.check_recovery(recovery, generation)?;
+        }
+        if let Action::RepairChannels { group, other, .. } = action {
+            repair::check(self.directory, *group, *other)?;
         }
         if !self.access.has_room(action) {
             return Err(format!("at most {MAX_SIGNERS} accounts may be listed"));

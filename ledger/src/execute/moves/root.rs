@@ -1,7 +1,7 @@
 //! The root group's side of moves: starts and cancels them, tracks their stages, and announces new owners.
 
 use crate::model::messages::Message;
-use crate::model::messages::moves::{MoveMessage, Report};
+use crate::model::messages::moves::{Move, MoveMessage, Report};
 use crate::tables::channels::Channels;
 use crate::tables::directory::moves::{MoveRecord, MoveStage};
 use crate::tables::directory::registry::Registry;
@@ -32,9 +32,9 @@ impl RootMoves<'_> {
         self.registry.set_move_stage(plan, MoveStage::Cancelling);
     }
 
-    /// Cancels the unfinished moves from and to a shard.
-    pub(crate) fn cancel_all_of(&mut self, shard: GroupId) {
-        let own = self.registry.directory().active_moves().filter(|it| it.plan.involves(shard));
+    /// Cancels the unfinished moves that `selects` accepts.
+    pub(crate) fn cancel_where(&mut self, selects: impl Fn(&Move) -> bool) {
+        let own = self.registry.directory().active_moves().filter(|it| selects(&it.plan));
         let unfinished = own.filter(|it| matches!(it.stage, MoveStage::Planned | MoveStage::Copying));
         for id in unfinished.map(|it| it.plan.id).collect::<Vec<u32>>() {
             self.cancel(id);

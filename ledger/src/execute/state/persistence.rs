@@ -27,6 +27,7 @@ impl GroupState {
             access,
             expiries,
             channels,
+            repairs,
             locks,
             coordinator,
             participant,
@@ -43,6 +44,7 @@ impl GroupState {
         access.flush(&mut records);
         expiries.flush(&mut records);
         channels.flush(&mut records);
+        repairs.flush(&mut records);
         locks.flush(&mut records);
         coordinator.flush(&mut records);
         participant.flush(&mut records);
@@ -71,6 +73,7 @@ impl GroupState {
             Record::Effects(id) => self.effects.restore(id, bytes),
             Record::Attempt(_) => self.attempts.restore(bytes),
             Record::Verdict(case) => self.verdicts.restore(case, bytes),
+            Record::Repair(other) => self.repairs.restore(other, bytes),
             Record::Claim(id) => self.locks.restore_claim(id, bytes),
             Record::Expiry(_) => self.expiries.restore(bytes),
             Record::Incoming(_) | Record::Outgoing(_) | Record::Sent(..) | Record::Fence(_) => {

@@ -130,6 +130,7 @@ impl Roster {
             }
             Action::RestrictSigners { .. }
             | Action::SetOpenBudget { .. }
+            | Action::RepairChannels { .. }
             | Action::AllowSigners { .. }
             | Action::SetQuota { .. }
             | Action::AllowWriter { .. }

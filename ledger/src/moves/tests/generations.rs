@@ -25,7 +25,7 @@ impl Network {
         network
     }
 
-    fn with_generations() -> Network {
+    pub(super) fn with_generations() -> Network {
         let mut network = Network::dated();
         network.enact(Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
         network.until_settled();
@@ -79,7 +79,7 @@ impl Network {
         self.impose(imposed);
     }
 
-    fn recover(&mut self, groups: &[u32]) -> u32 {
+    pub(super) fn recover(&mut self, groups: &[u32]) -> u32 {
         let generation = self.next_generation();
         groups.iter().for_each(|id| self.carry_out(self.plan(*id, generation), generation));
         generation

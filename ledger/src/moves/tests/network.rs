@@ -206,6 +206,22 @@ impl Network {
         self.execute(id, Payload { batches: vec![Batch::of(list)], envelopes });
     }
 
+    /// The envelopes that a relay would retransmit.
+    pub(super) fn unacknowledged(&self, from: u32, to: u32) -> Vec<Envelope> {
+        let ledger = self.ledger(from);
+        let envelope = |(_, height)| {
+            let held =
+                self.unflushed(from).iter().map(|it| it.outcome.clone()).find(|it| it.height == height);
+            let outcome = held.or_else(|| ledger.store().outcome(height)).unwrap();
+            ledger.envelope(&Seal { outcome, signatures: QuorumSignatures::default() }, GroupId(to)).unwrap()
+        };
+        ledger.outbox().filter(|(group, _)| group.0 == to).map(envelope).collect()
+    }
+
+    pub(super) fn retransmit(&mut self, from: u32, to: u32) {
+        self.sent.insert((from, to), self.unacknowledged(from, to));
+    }
+
     /// Removes the undelivered messages of a channel.
     pub(super) fn take_messages(&mut self, from: u32, to: u32) -> Vec<Message> {
         let envelopes = self.sent.remove(&(from, to)).into_iter().flatten();
@@ -328,6 +344,7 @@ impl Network {
             assert_eq!((before.expiries(), before.access()), (after.expiries(), after.access()));
             assert_eq!((before.channels(), before.epochs()), (after.channels(), after.epochs()));
             assert_eq!((before.effects(), before.three_phase()), (after.effects(), after.three_phase()));
+            assert_eq!(before.repairs(), after.repairs());
             assert_eq!(before.configuration().shards(), after.configuration().shards());
         }
     }

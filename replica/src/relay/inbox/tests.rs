@@ -126,3 +126,13 @@ fn acknowledgements_are_reported_while_they_wait_for_a_block() {
         [(GroupId(2), 5), (GroupId(3), 1)].into()
     );
 }
+
+#[test]
+fn an_envelope_is_selected_if_the_cursor_is_in_its_middle() {
+    let (mut inbox, ledger) = (Inbox::default(), ledger());
+    for first in [0, 3] {
+        inbox.insert(envelope(2, first, 3, 10), &ledger);
+    }
+    let from = |cursor| offsets(&inbox.select([(GroupId(2), cursor)].into(), 0));
+    assert_eq!([from(2), from(5), from(6)], [vec![(2, 0), (2, 3)], vec![(2, 3)], vec![]]);
+}

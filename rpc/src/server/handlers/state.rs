@@ -4,8 +4,8 @@ use super::{Handle, Service, consistent, page, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
-    GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListHandoffs, ListLocks, ListMoves,
-    ListShards, MAX_KEYS, MAX_PAGE, ScanEntries,
+    GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListHandoffs, ListInDoubt, ListLocks,
+    ListMoves, ListShards, MAX_KEYS, MAX_PAGE, ScanEntries,
 };
 use crate::parameter::{At, Order};
 use crate::server::cursor::{self, LockCursor, ScanCursor};
@@ -289,6 +289,12 @@ impl Handle for ListLocks {
         let next = |LockNext { record, key }| cursor::write(&LockCursor { group, record, key });
         let next_cursor = slice.next.map(next).map(|next| paging.next(next, Vec::new()));
         Ok(write_as(view::LockPage { items: slice.items, next_cursor }, self.encoding))
+    }
+}
+
+impl Handle for ListInDoubt {
+    async fn handle(self, service: &Service) -> Result<view::InDoubtPage, RpcError> {
+        service.backend.in_doubt(self.group, self.other, self.from).await
     }
 }
 

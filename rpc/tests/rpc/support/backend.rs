@@ -353,6 +353,15 @@ impl Backend for FakeNode {
         Ok(witan_rpc::SlotLoad { keys: vec![1], bytes: vec![9], load: vec![2], window_ms: 30_000, hot_keys })
     }
 
+    async fn in_doubt(
+        &self,
+        _: GroupId,
+        _: GroupId,
+        next: Option<u64>,
+    ) -> Result<witan_rpc::InDoubtPage, RpcError> {
+        Ok(witan_rpc::InDoubtPage { prepared: Vec::new(), applied: Vec::new(), next, pruned: false })
+    }
+
     async fn recover(&self, certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
         Ok(RecoveryAccepted { epoch: Epoch(certificate.len() as u64) })
     }
@@ -370,6 +379,7 @@ impl Backend for FakeNode {
             approvals,
             action_approvals: Vec::new(),
             newer_action_approvals: Vec::new(),
+            protocol7_approvals: Vec::new(),
             at: self.point(At::Latest)?,
         })
     }

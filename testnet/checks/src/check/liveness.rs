@@ -37,7 +37,11 @@ fn exclusion(reason: Option<&str>) -> Option<Submitted> {
 
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
     if !write {
-        return Finding::skipped(Promise::Liveness, NO_WRITE);
+        let mut finding = Finding::skipped(Promise::Liveness, NO_WRITE);
+        for live in &network.live_nodes {
+            check_channels(live, &mut finding).await;
+        }
+        return finding;
     }
     let mut finding = Finding::of(Promise::Liveness);
     let tag: u64 = rand::rng().random();
@@ -68,6 +72,7 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
     }
     for live in network.hosts(GroupId::ROOT) {
         check_reported_progress(live, GroupId::ROOT, &mut finding).await;
+        check_channels(live, &mut finding).await;
     }
     if is_excluded && finding.verdict == Verdict::Kept {
         finding.verdict = Verdict::NotJudged;
@@ -143,6 +148,19 @@ async fn check_reported_progress<S: Source>(live: &LiveNode<'_, S>, group: Group
             node: live.name().to_owned(),
             why: "the node reports no progress".into(),
             explanation: explanation.summary,
+        });
+    }
+}
+
+/// Records a violation for each broken channel that the node reports. A transaction within one shard does not notice it.
+async fn check_channels<S: Source>(live: &LiveNode<'_, S>, finding: &mut Finding) {
+    let problems = live.source.explain().await.into_iter().flat_map(|it| it.findings);
+    for problem in problems.filter(|it| it.reason == "BROKEN_CHANNEL") {
+        finding.add_violation(Evidence::Stalled {
+            group: problem.group.unwrap_or(GroupId::ROOT),
+            node: live.name().to_owned(),
+            why: "a channel needs `witan chain repair`".into(),
+            explanation: problem.text,
         });
     }
 }

@@ -28,6 +28,7 @@ fn configuration(version: u64, parameters: Parameters, approvals: Vec<ApprovalVi
         approvals,
         action_approvals: Vec::new(),
         newer_action_approvals: Vec::new(),
+        protocol7_approvals: Vec::new(),
         at,
     }
 }

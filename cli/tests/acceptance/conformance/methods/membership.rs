@@ -20,6 +20,7 @@ pub(super) fn cases(_: &World) -> Vec<Case> {
             json!({"positions": [{"group": 2, "height": 1}]}),
             json!({"positions": [{"group": 2, "height": 1, "generation": "<text>"}]}),
         ),
+        case("shard_listInDoubt", json!({"group": 1, "other": 2}), json!({"applied": [], "pruned": false})),
         case("shard_getLoad", json!({"group": 1}), json!({"windowMs": 30_000})),
     ]
 }

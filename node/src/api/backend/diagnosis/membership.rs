@@ -49,7 +49,11 @@ fn validator_entry(report: &Report, entry: &ValidatorReport) -> ValidatorEntry {
     ValidatorEntry { place, validator, state, groups, connected, votes, supported_protocol }
 }
 
-fn group_membership(directory: &Directory, latest: GroupReport) -> Option<GroupMembership> {
+fn group_membership(
+    directory: &Directory,
+    latest: GroupReport,
+    broken_channels: Vec<GroupId>,
+) -> Option<GroupMembership> {
     let group = latest.group;
     let (record, roster) = (directory.record(group)?, directory.roster());
     let is_as_planned = roster.members(group).eq(&directory.seated(&record.terms).record.members)
@@ -71,11 +75,11 @@ fn group_membership(directory: &Directory, latest: GroupReport) -> Option<GroupM
         settled: record.is_open && is_as_planned && record.enrolments.is_empty(),
         epoch_gaps: gaps.map(|(before, after)| vec![before, after]).collect(),
         spares: directory.spares(group).map(|spares| spares.map(|it| Validator::from(it).name).collect()),
-        hosted: latest.replica.map(hosted_group),
+        hosted: latest.replica.map(|replica| hosted_group(replica, broken_channels)),
     })
 }
 
-fn hosted_group(replica: ReplicaReport) -> HostedGroup {
+fn hosted_group(replica: ReplicaReport, broken_channels: Vec<GroupId>) -> HostedGroup {
     let channel = |Channel { group, sent, consumed, sealed_consumed, acknowledged, pending }| ChannelView {
         group,
         sent,
@@ -106,6 +110,7 @@ fn hosted_group(replica: ReplicaReport) -> HostedGroup {
         highest_epoch: Some(replica.highest_epoch),
         standing: standing(replica.standing),
         channels: replica.channels.into_iter().map(channel).collect(),
+        broken_channels,
     }
 }
 
@@ -131,6 +136,10 @@ impl Diagnosis {
             peers: &peers,
             replicas: replicas.collect(),
         });
+        let membership = |latest: GroupReport| {
+            let broken = self.ledgers.shared.view(latest.group).map(|it| it.status.broken_channels.clone());
+            group_membership(&directory, latest, broken.unwrap_or_default())
+        };
         Ok(MembershipView {
             version: report.version,
             protocol: report.roster.protocol,
@@ -140,7 +149,7 @@ impl Diagnosis {
             },
             validators: report.validators.iter().map(|entry| validator_entry(&report, entry)).collect(),
             followers: report.roster.followers.iter().copied().map(IdText).collect(),
-            groups: report.groups.into_iter().filter_map(|it| group_membership(&directory, it)).collect(),
+            groups: report.groups.into_iter().filter_map(membership).collect(),
             restricted_signers: reading::is_restricted(root),
             roster: HexBytes(report.roster.encode()),
             node_id: report.node,

@@ -8,7 +8,7 @@ use witan_rpc::parameter::At;
 use witan_rpc::view::{
     ApprovalView, ConfigurationView, SignerPage, SignerView, TextAccount, WriteRuleList, WriteRuleView,
 };
-use witan_types::action::GENERATIONS_PROTOCOL;
+use witan_types::action::{GENERATIONS_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::{Account, GroupId, PublicKey};
 
 /// The maximum number of attempts at a consistent read.
@@ -26,9 +26,15 @@ impl Reader {
                 let approvals = approvals.into_iter().map(|(change, who)| ApprovalView::new(change, who));
                 // Released clients refuse a change with an unknown field or action.
                 let (actions, approvals): (Vec<_>, _) = approvals.partition(|it| it.change.action.is_some());
-                let (newer_action_approvals, action_approvals) = actions.into_iter().partition(|it| {
-                    it.change.action.as_ref().is_some_and(|it| it.protocol() >= GENERATIONS_PROTOCOL)
-                });
+                let needs = |protocol: u32| {
+                    move |it: &ApprovalView| {
+                        it.change.action.as_ref().is_some_and(|it| it.protocol() >= protocol)
+                    }
+                };
+                let (protocol7_approvals, actions): (Vec<_>, _) =
+                    actions.into_iter().partition(needs(REPAIRS_PROTOCOL));
+                let (newer_action_approvals, action_approvals) =
+                    actions.into_iter().partition(needs(GENERATIONS_PROTOCOL));
                 return Ok(ConfigurationView {
                     version: configuration.version,
                     parameters: configuration.parameters,
@@ -36,6 +42,7 @@ impl Reader {
                     approvals,
                     action_approvals,
                     newer_action_approvals,
+                    protocol7_approvals,
                     at,
                 });
             }

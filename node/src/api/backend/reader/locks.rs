@@ -1,15 +1,17 @@
-//! The query for locks held by cross-shard transactions.
+//! The queries for the locks of cross-shard transactions, and for those in doubt.
 
 use super::Reader;
 use crate::api::backend::tracker::phase_of_step;
 use witan_ledger::Store;
 use witan_ledger::locks::{Delta, Mode};
+use witan_ledger::records::in_doubt;
 use witan_ledger::records::reading::{self, LockPlace, StoredLock};
 use witan_rpc::RpcError;
 use witan_rpc::encoding::Blob;
+use witan_rpc::parameter::IdText;
 use witan_rpc::server::{LockNext, LockSlice};
-use witan_rpc::view::{LockMode, LockView};
-use witan_types::{GroupId, Key};
+use witan_rpc::view::{InDoubtPage, LockMode, LockView};
+use witan_types::{GroupId, Height, Key};
 
 /// The maximum number of transaction records scanned per page, including finished ones that hold no locks.
 const MAX_RECORDS: usize = 1_024;
@@ -30,6 +32,23 @@ impl Reader {
         let (locks, next) = reading::locks(store, &owns, from.as_ref(), limit, MAX_RECORDS);
         let next = next.map(|LockPlace { record, key }| LockNext { record: record.0, key: key.0 });
         Ok(LockSlice { items: locks.into_iter().map(|lock| view(lock, store)).collect(), next })
+    }
+
+    pub(crate) fn read_in_doubt(
+        &self,
+        group: GroupId,
+        other: GroupId,
+        from: Option<Height>,
+    ) -> Result<InDoubtPage, RpcError> {
+        let store = self.ledgers.store(group)?;
+        let prepared = if from.is_none() { in_doubt::prepared(store, other) } else { Vec::new() };
+        let applied = in_doubt::applied(store, &self.ledgers.directory(), other, from);
+        Ok(InDoubtPage {
+            prepared: prepared.into_iter().map(IdText).collect(),
+            applied: applied.ids.into_iter().map(IdText).collect(),
+            next: applied.next,
+            pruned: applied.is_pruned,
+        })
     }
 }
 

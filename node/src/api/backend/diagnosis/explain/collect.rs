@@ -216,6 +216,7 @@ impl Diagnosis {
             contradicted: status.contradicted,
             waits_for_disk: status.waits_for_disk,
             has_outdated_log: status.has_outdated_log,
+            broken_channels: status.broken_channels.clone(),
             stalled: progress.stalled(now),
             still: progress.still(now),
             mempool: Fill {

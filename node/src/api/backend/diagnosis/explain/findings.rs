@@ -41,6 +41,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     node::state_sync(situation, &mut found);
     membership::outdated(situation, &mut found);
     network::stuck(situation, &mut found);
+    membership::broken_channels(situation, &mut found);
     membership::vote(situation, &mut found);
     node::clock(situation, &mut found);
     node::block_time(situation, &mut found);

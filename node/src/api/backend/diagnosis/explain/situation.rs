@@ -149,6 +149,8 @@ pub(super) struct GroupSituation {
     pub(super) waits_for_disk: bool,
     /// Whether voting is suspended because the consensus log depends on a dropped block.
     pub(super) has_outdated_log: bool,
+    /// The shards that have lost blocks on which this one has acted.
+    pub(super) broken_channels: Vec<GroupId>,
     /// The time without a block despite pending work and a quorum.
     pub(super) stalled: Duration,
     /// The time since the last block.

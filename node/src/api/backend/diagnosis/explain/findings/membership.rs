@@ -40,6 +40,21 @@ pub(super) fn abandoned(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
+/// Reports shards that a forced recovery has cut off from each other. The node stays ready, since no other does better.
+pub(super) fn broken_channels(situation: &Situation, found: &mut Vec<Found>) {
+    for GroupSituation { group, broken_channels, .. } in &situation.groups {
+        for other in broken_channels.iter().take(MAX_NAMED) {
+            let text = format!(
+                "The channels between shards {other} and {group} are broken: a recovery has dropped blocks of shard \
+                 {other} on which shard {group} had acted. Transactions between them may be half applied, and new ones \
+                 may abort."
+            );
+            let fix = "Run `witan chain repair`, which lists the transactions in doubt.".to_owned();
+            found.push(info("BROKEN_CHANNEL", Some(*group), &[], text, fix));
+        }
+    }
+}
+
 /// Reports replicas that have yet to reach their group's current members. The former ones say nothing about its health.
 pub(super) fn outdated(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();

@@ -1,0 +1,165 @@
+//! `witan chain repair`: reconnects two shards whose channels a forced recovery has broken.
+
+mod in_doubt;
+
+use crate::commands::governance::{self, Options, Report, Status, Waiting};
+use crate::commands::nodes::{Node, Nodes};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output::lines;
+use in_doubt::{Fate, InDoubt, Side};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use witan_rpc::ChannelView;
+use witan_types::action::MAX_REPAIR_COMMITS;
+use witan_types::{Action, GroupId, TxId};
+
+pub(super) const EXAMPLE: &str = "\
+Example:
+  witan chain repair --dry-run
+  witan chain repair --rpc URL,URL --from operator.key
+
+Name a host of each shard with --rpc. One run repairs one pair of shards. Keep the list that it prints: a repair does not
+restore lost writes.";
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Args {
+    /// The two shards [default: the first pair that a node reports as broken]
+    #[arg(long, value_name = "A,B", value_parser = parse_pair)]
+    shards: Option<Pair>,
+    /// Apply this prepared transaction, whose outcome its coordinator has lost or pruned
+    #[arg(long, value_name = "TX_ID", value_delimiter = ',')]
+    apply: Vec<TxId>,
+    #[command(flatten)]
+    options: Options,
+}
+
+/// Two shards, in ascending order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+struct Pair(GroupId, GroupId);
+
+impl Pair {
+    fn of(one: GroupId, other: GroupId) -> Pair {
+        Pair(one.min(other), one.max(other))
+    }
+}
+
+fn parse_pair(text: &str) -> Result<Pair, String> {
+    let shard = |text: &str| text.trim().parse().ok().map(GroupId).filter(|it| *it != GroupId::ROOT);
+    let pair = text.split_once(',').and_then(|(one, other)| Some(Pair::of(shard(one)?, shard(other)?)));
+    pair.filter(|pair| pair.0 != pair.1).ok_or_else(|| "expected two different shards, such as 1,2".into())
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Repaired {
+    #[serde(flatten)]
+    report: Report,
+    in_doubt: Vec<InDoubt>,
+    /// The pairs that need another run.
+    remaining: BTreeSet<Pair>,
+}
+
+pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    let nodes = Nodes::find(context)?;
+    let earlier = survey(&nodes, context).await?;
+    let mut remaining = broken_pairs(&earlier);
+    let Some(pair @ Pair(group, other)) = args.shards.or(remaining.first().copied()) else {
+        return report_intact(&earlier, context);
+    };
+    let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node });
+    let sides = [side(group)?, side(other)?];
+    let list = in_doubt::list(sides, &args.apply, args.options.timeout, context).await?;
+    let applies = list.items.iter().filter(|it| it.fate == Fate::Apply);
+    let commits: Vec<TxId> = applies.map(|it| it.tx_id.0).take(MAX_REPAIR_COMMITS).collect();
+    let reconnects = commits.len() < MAX_REPAIR_COMMITS;
+    let later = survey(&nodes, context).await?;
+    let action = Action::RepairChannels {
+        group,
+        other,
+        outgoing: resume_position(&earlier, &later, group, other)?,
+        incoming: resume_position(&earlier, &later, other, group)?,
+        commits,
+    };
+    let proposed = governance::propose(&nodes, (action, list.notes()), &args.options, context).await?;
+    let report = governance::complete(&nodes, proposed, &args.options, context).await?;
+    if reconnects {
+        remaining.remove(&pair);
+    } else {
+        remaining.insert(pair);
+    }
+    if reconnects && report.status == Status::InForce {
+        let mut waiting = Waiting::start();
+        while list.holds_locks(sides).await? {
+            if waiting.exceeds(args.options.timeout) {
+                let explain = context.command("explain");
+                return Err(CliError::failed(format!(
+                    "the repair is in force, but locks remain: run `{explain}`"
+                )));
+            }
+            waiting.pause("the shards are releasing their locks", context).await;
+        }
+    }
+    let result = Repaired { report, in_doubt: list.items, remaining };
+    let again =
+        |Pair(one, other): &Pair| format!("Shards {one} and {other} need another run of this command.");
+    let text = std::iter::once(result.report.describe(context)).chain(result.remaining.iter().map(again));
+    context.output.result(&result, || lines(text));
+    Ok(())
+}
+
+async fn survey(nodes: &Nodes, context: &Context) -> Result<Vec<Node>, CliError> {
+    let (best, mut others) = nodes.best_and_others(context).await?;
+    others.retain(|node| best.admits(node));
+    others.push(best);
+    Ok(others)
+}
+
+fn broken_pairs(nodes: &[Node]) -> BTreeSet<Pair> {
+    let mut pairs = BTreeSet::new();
+    for entry in nodes.iter().flat_map(|node| &node.view.groups) {
+        let others = entry.hosted.iter().flat_map(|hosted| &hosted.broken_channels);
+        pairs.extend(others.map(|other| Pair::of(entry.group, *other)));
+    }
+    pairs
+}
+
+/// Reports that nothing is broken, which only the hosts of all shards can tell.
+fn report_intact(nodes: &[Node], context: &Context) -> Result<(), CliError> {
+    for entry in nodes.last().iter().flat_map(|best| &best.view.groups).filter(|it| it.group != GroupId::ROOT)
+    {
+        host(nodes, entry.group)?;
+    }
+    let result = serde_json::json!({ "status": Status::Unchanged, "inDoubt": [], "remaining": [] });
+    context.output.result(&result, || lines(["Nothing to do: no node reports a broken channel."]));
+    Ok(())
+}
+
+/// The node with the newest copy of a running shard.
+fn host(nodes: &[Node], shard: GroupId) -> Result<&Node, CliError> {
+    let latest = nodes.iter().filter_map(|node| node.group(shard)).map(|entry| entry.epoch).max();
+    let latest = latest.ok_or_else(|| CliError::failed(format!("there is no shard {shard}")))?;
+    let copies = nodes.iter().filter_map(|node| Some((node, node.hosted(shard)?)));
+    let current =
+        copies.filter(|(_, it)| it.has_quorum && it.is_current && !it.abandoned && it.epoch == latest);
+    let newest = current.max_by_key(|(_, it)| it.height).map(|(node, _)| node);
+    newest.ok_or_else(|| {
+        CliError::failed(format!(
+            "no responding node has a current copy of shard {shard}: start its members, and name one with --rpc"
+        ))
+    })
+}
+
+/// The position at which a channel must resume, or 0 if its ends agree. It compares each end with a later survey of the
+/// other, so that messages in flight do not look like a loss, and all operators approve the same number.
+fn resume_position(earlier: &[Node], later: &[Node], from: GroupId, to: GroupId) -> Result<u64, CliError> {
+    let count = |nodes: &[Node], shard: GroupId, other: GroupId, field: fn(&ChannelView) -> u64| {
+        let mut channels = host(nodes, shard)?.hosted(shard).into_iter().flat_map(|it| &it.channels);
+        Ok::<u64, CliError>(channels.find(|it| it.group == other).map_or(0, field))
+    };
+    let consumed = count(earlier, to, from, |it| it.sealed_consumed)?;
+    let acknowledged = count(earlier, from, to, |it| it.acknowledged)?;
+    let is_broken = consumed > count(later, from, to, |it| it.sent)?
+        || acknowledged > count(later, to, from, |it| it.consumed)?;
+    Ok(if is_broken { consumed.max(acknowledged) } else { 0 })
+}

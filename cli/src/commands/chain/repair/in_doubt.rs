@@ -1,0 +1,175 @@
+//! The transactions that are in doubt between two shards, and the effect of a repair on each.
+
+use crate::commands::governance::Waiting;
+use crate::commands::nodes::Node;
+use crate::commands::remote::failed;
+use crate::context::Context;
+use crate::error::CliError;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use witan_rpc::methods::ListInDoubt;
+use witan_rpc::parameter::IdText;
+use witan_rpc::{ClientError, InDoubtPage, RpcError, TransactionState};
+use witan_types::{GroupId, Height, TxId};
+
+/// A shard, and the node that answers for it.
+#[derive(Clone, Copy)]
+pub(super) struct Side<'a> {
+    pub(super) shard: GroupId,
+    pub(super) node: &'a Node,
+}
+
+/// The effect of a repair on one shard's part of a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Fate {
+    /// It is prepared, and the repair applies it.
+    Apply,
+    /// It is prepared, and the repair releases it.
+    Release,
+    /// It was applied, and the other shard's part may be lost. Only the application can mend that.
+    Reconcile,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct InDoubt {
+    pub(super) tx_id: IdText<TxId>,
+    group: GroupId,
+    other: GroupId,
+    pub(super) fate: Fate,
+}
+
+pub(super) struct List {
+    /// By ascending ID, so that every operator approves the same action.
+    pub(super) items: Vec<InDoubt>,
+    warnings: Vec<String>,
+}
+
+impl List {
+    /// The lines of the plan.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let line = |InDoubt { tx_id: IdText(id), group, other, fate }: &InDoubt| match fate {
+            Fate::Apply => {
+                format!("  {id}  apply: prepared in shard {group}, which lost the commit of shard {other}")
+            }
+            Fate::Release => {
+                format!("  {id}  release: prepared in shard {group}, with no commit in shard {other}")
+            }
+            Fate::Reconcile => {
+                format!("  {id}  reconcile: applied in shard {group}, but shard {other} may have lost it")
+            }
+        };
+        let heading = format!("Transactions in doubt: {}", self.items.len());
+        [heading].into_iter().chain(self.items.iter().map(line)).chain(self.warnings.clone()).collect()
+    }
+
+    /// Whether any listed transaction is still prepared.
+    pub(super) async fn holds_locks(&self, [one, other]: [Side<'_>; 2]) -> Result<bool, CliError> {
+        let prepared = &one.prepared(other).await? | &other.prepared(one).await?;
+        Ok(self.items.iter().any(|it| prepared.contains(&it.tx_id.0)))
+    }
+}
+
+impl Side<'_> {
+    async fn page(self, other: Side<'_>, from: Option<Height>) -> Result<InDoubtPage, CliError> {
+        let request = ListInDoubt { group: self.shard, other: other.shard, from };
+        patiently(async || self.node.client.call(&request).await).await
+    }
+
+    async fn prepared(self, coordinator: Side<'_>) -> Result<BTreeSet<TxId>, CliError> {
+        Ok(self.page(coordinator, None).await?.prepared.into_iter().map(|it| it.0).collect())
+    }
+
+    /// A transaction's status at this coordinator, once it is no longer pending.
+    async fn outcome(
+        self,
+        id: TxId,
+        timeout: Duration,
+        context: &Context,
+    ) -> Result<TransactionState, CliError> {
+        let mut waiting = Waiting::start();
+        loop {
+            let status = patiently(async || self.node.client.transaction(id).await).await?.status;
+            if status != TransactionState::Pending {
+                return Ok(status);
+            }
+            let obstacle = format!("shard {} has not decided transaction {id}", self.shard);
+            if waiting.exceeds(timeout) {
+                return Err(CliError::failed(format!("{obstacle}: run `{}`", context.command("explain"))));
+            }
+            waiting.pause(&obstacle, context).await;
+        }
+    }
+}
+
+/// Repeats a call while the node limits its rate.
+async fn patiently<T>(call: impl AsyncFn() -> Result<T, ClientError>) -> Result<T, CliError> {
+    const MAX_RETRIES: usize = 50;
+    for _ in 0..MAX_RETRIES {
+        match call().await {
+            Err(ClientError::Rpc(RpcError::RateLimited { retry_after_ms })) => {
+                tokio::time::sleep(Duration::from_millis(retry_after_ms.clamp(1, 1_000))).await;
+            }
+            answer => return answer.map_err(failed),
+        }
+    }
+    call().await.map_err(failed)
+}
+
+/// Lists both shards' transactions. `forced` are those that the operator wants applied without a known outcome.
+pub(super) async fn list(
+    [one, other]: [Side<'_>; 2],
+    forced: &[TxId],
+    timeout: Duration,
+    context: &Context,
+) -> Result<List, CliError> {
+    let (mut items, mut warnings) = (BTreeMap::new(), Vec::new());
+    for (own, peer) in [(one, other), (other, one)] {
+        let item =
+            |id: TxId, fate: Fate| InDoubt { tx_id: IdText(id), group: own.shard, other: peer.shard, fate };
+        let (mut from, mut waiting) = (None, Waiting::start());
+        loop {
+            let page = own.page(peer, from).await?;
+            for IdText(id) in page.applied {
+                items.entry(id).or_insert(item(id, Fate::Reconcile));
+            }
+            if page.pruned {
+                let (name, shard) = (&own.node.name, own.shard);
+                warnings
+                    .push(format!("The list may be incomplete: {name} has pruned blocks of shard {shard}."));
+            }
+            let Some(next) = page.next.filter(|next| from.is_none_or(|from| *next < from)) else { break };
+            from = Some(next);
+            waiting.pause(&format!("searching shard {} at block {next}", own.shard), context).await;
+        }
+        let mut fates = BTreeMap::new();
+        for id in own.prepared(peer).await? {
+            fates.insert(id, fate(id, peer.outcome(id, timeout, context).await?, forced)?);
+        }
+        // A decision that was merely in flight has arrived by now.
+        for id in own.prepared(peer).await? {
+            items.extend(fates.get(&id).map(|fate| (id, item(id, *fate))));
+        }
+    }
+    if let Some(id) = forced.iter().find(|id| items.get(id).is_none_or(|it| it.fate != Fate::Apply)) {
+        let (one, other) = (one.shard, other.shard);
+        return Err(CliError::failed(format!(
+            "transaction {id} is not prepared between shards {one} and {other}"
+        )));
+    }
+    Ok(List { items: items.into_values().collect(), warnings })
+}
+
+/// The fate of a prepared transaction, by its status at the coordinator.
+fn fate(id: TxId, status: TransactionState, forced: &[TxId]) -> Result<Fate, CliError> {
+    match status {
+        TransactionState::Committed => Ok(Fate::Apply),
+        _ if !forced.contains(&id) => Ok(Fate::Release),
+        TransactionState::Failed | TransactionState::Aborted => Err(CliError::failed(format!(
+            "transaction {id} cannot be applied: its coordinator has aborted it"
+        ))),
+        _ => Ok(Fate::Apply),
+    }
+}

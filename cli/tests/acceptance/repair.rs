@@ -1,0 +1,81 @@
+//! A forced recovery that splits a transaction between shards on different validators, and the repair of their channels.
+
+use crate::applications::key_in;
+use crate::command::{run, text};
+use crate::epochs::{govern, json, refusal};
+use crate::network::{DEADLINE, Testnet, put, tell_story};
+use crate::slots::Slot;
+use crate::wait::{require, require_eq, until};
+use witan_rpc::{TransactionState, TxStatusView, Wait};
+use witan_testnet::local::Spec;
+use witan_types::GroupId;
+
+async fn write_both(testnet: &Testnet, value: &str) -> TxStatusView {
+    let ops = [1, 2].map(|shard| put(&key_in(testnet, shard, "key"), value));
+    let status = testnet.client("n0").submit(&testnet.signed(ops.into()), Wait::Applied, None).await.unwrap();
+    assert_eq!(status.status, TransactionState::Committed);
+    status
+}
+
+async fn start(testnet: &mut Testnet, name: &str) {
+    testnet.network.start(name).unwrap();
+    testnet.network.wait_answering(&[name.to_owned()], DEADLINE).await.unwrap();
+}
+
+async fn until_reported(testnet: &Testnet, is_broken: bool) {
+    until("the health of the channel is reported", async || {
+        let warnings = testnet.client("n1").health().await?.warnings;
+        require(warnings.iter().any(|it| it.reason == "BROKEN_CHANNEL") == is_broken, warnings)
+    })
+    .await;
+}
+
+#[test]
+fn channels_that_a_forced_recovery_has_broken_are_reported_until_operators_repair_them() {
+    let slot = Slot::take();
+    let group_nodes = [(GroupId(1), vec![0]), (GroupId(2), vec![1])].into();
+    // The root group keeps its quorum without n0's vote and without n1.
+    let spec = Spec { validators: 7, shards: 3, group_nodes, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        write_both(testnet, "kept").await;
+        testnet.reads("n1", &key_in(testnet, 2, "key"), "kept").await;
+        let (home, backup) = (testnet.network.node("n0").unwrap().home.clone(), testnet.path("backup"));
+        run(&["snapshot", "create", "--home", text(&home), "--out", text(&backup), "--json"]).await.json();
+        let lost = write_both(testnet, "lost").await.tx_id.to_string();
+        for name in ["n0", "n1"] {
+            testnet.network.stop(name).await.unwrap();
+        }
+        std::fs::remove_dir_all(home.join("data")).unwrap();
+        run(&["snapshot", "restore", text(&backup), "--home", text(&home), "--json"]).await.json();
+        start(testnet, "n0").await;
+        govern(testnet, "chain recover --group 1 --force").await;
+        let said = refusal(testnet, "chain repair").await;
+        assert!(said.contains("current copy of shard"), "{said}");
+
+        start(testnet, "n1").await;
+        until_reported(testnet, true).await;
+        testnet.network.stop("n1").await.unwrap();
+        start(testnet, "n1").await;
+        until_reported(testnet, true).await;
+        let summary = json(testnet, "explain").await["summary"].to_string();
+        assert!(summary.contains("between shards 1 and 2 are broken"), "{summary}");
+        let checked = testnet.run(&["testnet", "check", "--no-write"]).await;
+        assert!(checked.code == Some(3) && checked.stdout.contains("witan chain repair"), "{checked:?}");
+
+        let first = json(testnet, "chain repair --from 0").await;
+        assert_eq!(
+            first["inDoubt"],
+            serde_json::json!([{"txId": lost, "group": 2, "other": 1, "fate": "reconcile"}])
+        );
+        until("the approval is listed apart from those that released clients decode", async || {
+            let view = testnet.client("n2").configuration().await?;
+            require_eq((view.newer_action_approvals.len(), view.protocol7_approvals.len()), (0, 1))
+        })
+        .await;
+        govern(testnet, "chain repair --from 1").await;
+        until_reported(testnet, false).await;
+        write_both(testnet, "repaired").await;
+        assert_eq!(json(testnet, "chain repair").await["status"], "unchanged");
+    });
+}
