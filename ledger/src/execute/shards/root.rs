@@ -44,8 +44,11 @@ impl RootShards<'_> {
     fn first_epoch(&self) -> Epoch {
         let is_recovered = self.registry.directory().recoveries(GroupId::ROOT, Epoch(0)).next().is_some();
         if is_recovered && self.epochs.has(Rule::FreshEpochs) {
-            // A recovery before protocol version 6 has no generation.
-            generation::first_epoch(self.epochs.generation().max(1))
+            generation::first_epoch(match self.epochs.generation() {
+                // A recovery before protocol version 6 has no generation, but the upgrade began an epoch after it.
+                0 => generation::at(self.epochs.base().time_ms).max(1),
+                generation => generation,
+            })
         } else {
             Epoch(1)
         }

@@ -254,7 +254,7 @@ fn a_shard_that_is_added_again_shares_no_epoch_with_the_lost_one() {
 #[test]
 fn only_protocol_7_skips_epoch_1_and_it_does_so_after_any_root_recovery() {
     for (protocol, first) in
-        [(GENERATIONS_PROTOCOL, Epoch(1)), (REPAIRS_PROTOCOL, generation::first_epoch(1))]
+        [(GENERATIONS_PROTOCOL, Epoch(1)), (REPAIRS_PROTOCOL, generation::first_epoch(200_000_000))]
     {
         let mut network = Network::dated();
         network.carry_out(network.plan(0, 0), 0);

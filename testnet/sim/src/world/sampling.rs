@@ -64,6 +64,11 @@ impl World {
         let chain = self.checkers(group);
         chain.views = chain.views.max(status.consensus.map_or(0, |engine| engine.view));
         self.record_group_result(group, verdict);
+        // Simulated operators never force a recovery.
+        if let Some(other) = status.broken_channels.first() {
+            let what = format!("node {at} reports that it has acted on a dropped block of group {other}");
+            self.record_group_result(group, Err(Failure { promise: Promise::Serializability, what }));
+        }
     }
 
     /// Ends the run when the liveness deadline passes, or when all groups are healthy at the same moment, which means

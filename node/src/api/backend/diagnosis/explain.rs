@@ -48,8 +48,10 @@ fn health(situation: &Situation) -> Health {
     let (info, found): (Vec<Found>, Vec<Found>) =
         findings::diagnose(situation).into_iter().partition(|found| found.ready);
     let info = info.into_iter().map(|found| found.finding);
-    // This node also refuses writes for its peers' lack of space.
-    let is_own = |it: &Finding| it.nodes == [situation.node.as_str()] || it.reason == "LOW_DISK";
+    // This node also refuses writes for its peers' lack of space, and a broken channel concerns all hosts alike.
+    let is_own = |it: &Finding| {
+        it.nodes == [situation.node.as_str()] || ["LOW_DISK", "BROKEN_CHANNEL"].contains(&it.reason.as_str())
+    };
     let mut warnings: Vec<_> = info.filter(is_own).collect();
     // Health needs no token, so it must not name keys or transactions.
     for warning in warnings.iter_mut().filter(|warning| warning.reason == "LOCKED_KEY") {
