@@ -99,6 +99,18 @@ impl TwoPhase<'_, '_> {
         }
     }
 
+    /// The attempts that only this coordinator can decide. The root group can decide those of three-phase commit.
+    fn undecided(&self, coordinator: GroupId, from: TxId) -> impl Iterator<Item = Holder> {
+        self.participant.awaiting(coordinator, from).filter(|it| self.attempts.of(&it.id).is_none())
+    }
+
+    /// Aborts the attempts of a coordinator that leaves, and so answers no inquiry. Its decisions precede its farewell.
+    pub(super) fn release_orphans(&mut self, coordinator: GroupId) {
+        for Holder { id, attempt } in self.undecided(coordinator, TxId(Hash::ZERO)).collect::<Vec<_>>() {
+            self.on_decision(coordinator, id, attempt, Decision::Abort);
+        }
+    }
+
     /// Sends the next inquiries of each unfinished repair.
     pub(super) fn inquire_due(&mut self) {
         for (other, from) in self.repairs.unfinished().collect::<Vec<_>>() {
@@ -106,9 +118,8 @@ impl TwoPhase<'_, '_> {
                 continue;
             }
             let consumed = self.channels.consumed(other);
-            // The root group decides the attempts of three-phase commit.
-            let mut awaiting =
-                self.participant.awaiting(other, from).filter(|it| self.attempts.of(&it.id).is_none());
+            let orphans: Vec<Holder> = self.undecided(other, from).take(MAX_INQUIRIES + 1).collect();
+            let mut awaiting = orphans.into_iter();
             for Holder { id, attempt } in awaiting.by_ref().take(MAX_INQUIRIES) {
                 self.channels.send(other, &Message::Repair(RepairMessage::Inquire { id, attempt, consumed }));
             }

@@ -3,7 +3,7 @@
 use super::Request;
 use super::survey::Group;
 use crate::Refusal;
-use witan_types::action::GENERATIONS_PROTOCOL;
+use witan_types::action::{GENERATIONS_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::generation::{MAX_RECOVERY_EPOCH, at, first_epoch};
 use witan_types::{Epoch, GroupId};
 
@@ -69,8 +69,16 @@ pub(super) fn epoch(group: &Group<'_>, request: &Request, generation: Option<u32
         GroupId::ROOT => latest,
         _ => latest.max(first_epoch(at(request.now_ms).saturating_add(MAX_SKEW_SECONDS))),
     };
+    // Other shards stop a broken channel only if the epoch's number shows a new generation.
+    let may_break = request.force && id != GroupId::ROOT && reference.roster.protocol >= REPAIRS_PROTOCOL;
+    let lowest = first_epoch(generation.filter(|_| may_break).unwrap_or(0));
     let epoch = match request.epoch {
         Some(epoch) if epoch <= highest => return Err(Refusal::EpochUsed { group: id, highest }),
+        Some(epoch) if epoch < lowest => {
+            return Err(Refusal::Invalid(format!(
+                "a forced recovery needs epoch {lowest} or later: omit --epoch"
+            )));
+        }
         Some(epoch) => epoch,
         None if highest > after(plausible, MAX_LOST_EPOCHS) => {
             return Err(Refusal::ImplausibleEpoch { group: id, epoch: highest, node: node.clone() });

@@ -40,6 +40,10 @@ impl Inbox {
         let (source, first) = (envelope.source(), envelope.contents.first);
         if ledger.shows_loss(&envelope) {
             self.losses.insert(source, envelope.seal.outcome.epoch);
+            // Below protocol version 7, execution would skip its first messages and carry on.
+            if first < ledger.consumed(source) {
+                return;
+            }
         }
         if !is_useful(&envelope, ledger) {
             if !envelope.contents.messages.is_empty() {

@@ -240,9 +240,11 @@ pub struct ChannelView {
 #[serde(rename_all = "camelCase")]
 pub struct InDoubtPage {
     /// The transactions that hold locks in this shard until the other decides them. Only the first page lists them.
+    #[schemars(with = "Vec<TxId>")]
     pub prepared: Vec<crate::parameter::IdText<TxId>>,
     /// The transactions that this shard has committed or precommitted because of blocks that the other has lost. One may
     /// be listed more than once.
+    #[schemars(with = "Vec<TxId>")]
     pub applied: Vec<crate::parameter::IdText<TxId>>,
     /// The `from` of the next page; null on the last page.
     pub next: Option<Height>,

@@ -4,12 +4,14 @@ mod in_doubt;
 
 use crate::commands::governance::{self, Options, Report, Status, Waiting};
 use crate::commands::nodes::{Node, Nodes};
+use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::lines;
 use in_doubt::{Fate, InDoubt, Side};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use witan_rpc::ChannelView;
 use witan_types::action::MAX_REPAIR_COMMITS;
 use witan_types::{Action, GroupId, TxId};
@@ -67,20 +69,13 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Some(pair @ Pair(group, other)) = args.shards.or(remaining.first().copied()) else {
         return report_intact(&earlier, context);
     };
-    let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node });
+    let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node, all: &earlier });
     let sides = [side(group)?, side(other)?];
     let list = in_doubt::list(sides, &args.apply, args.options.timeout, context).await?;
     let applies = list.items.iter().filter(|it| it.fate == Fate::Apply);
     let commits: Vec<TxId> = applies.map(|it| it.tx_id.0).take(MAX_REPAIR_COMMITS).collect();
     let reconnects = commits.len() < MAX_REPAIR_COMMITS;
-    let later = survey(&nodes, context).await?;
-    let action = Action::RepairChannels {
-        group,
-        other,
-        outgoing: resume_position(&earlier, &later, group, other)?,
-        incoming: resume_position(&earlier, &later, other, group)?,
-        commits,
-    };
+    let action = plan(pair, commits, &earlier, &survey(&nodes, context).await?).await?;
     let proposed = governance::propose(&nodes, (action, list.notes()), &args.options, context).await?;
     let report = governance::complete(&nodes, proposed, &args.options, context).await?;
     if reconnects {
@@ -140,8 +135,7 @@ fn host(nodes: &[Node], shard: GroupId) -> Result<&Node, CliError> {
     let latest = nodes.iter().filter_map(|node| node.group(shard)).map(|entry| entry.epoch).max();
     let latest = latest.ok_or_else(|| CliError::failed(format!("there is no shard {shard}")))?;
     let copies = nodes.iter().filter_map(|node| Some((node, node.hosted(shard)?)));
-    let current =
-        copies.filter(|(_, it)| it.has_quorum && it.is_current && !it.abandoned && it.epoch == latest);
+    let current = copies.filter(|(_, it)| in_doubt::is_current(it) && it.epoch == latest);
     let newest = current.max_by_key(|(_, it)| it.height).map(|(node, _)| node);
     newest.ok_or_else(|| {
         CliError::failed(format!(
@@ -150,9 +144,39 @@ fn host(nodes: &[Node], shard: GroupId) -> Result<&Node, CliError> {
     })
 }
 
-/// The position at which a channel must resume, or 0 if its ends agree. It compares each end with a later survey of the
-/// other, so that messages in flight do not look like a loss, and all operators approve the same number.
-fn resume_position(earlier: &[Node], later: &[Node], from: GroupId, to: GroupId) -> Result<u64, CliError> {
+/// The action that repairs a pair. One that another operator has approved is preferred if it does the same.
+async fn plan(
+    Pair(group, other): Pair,
+    commits: Vec<TxId>,
+    earlier: &[Node],
+    later: &[Node],
+) -> Result<Action, CliError> {
+    let forth = resume_positions(earlier, later, group, other)?;
+    let back = resume_positions(earlier, later, other, group)?;
+    let action = |outgoing: u64, incoming: u64| Action::RepairChannels {
+        group,
+        other,
+        outgoing,
+        incoming,
+        commits: commits.clone(),
+    };
+    let is_equivalent = |it: &Action| {
+        matches!(it, &Action::RepairChannels { outgoing, incoming, .. }
+            if forth.contains(&outgoing) && back.contains(&incoming) && *it == action(outgoing, incoming))
+    };
+    let pending = host(later, group)?.client.configuration().await.map_err(failed)?.protocol7_approvals;
+    let approved = pending.into_iter().filter_map(|it| it.change.action).find(is_equivalent);
+    Ok(approved.unwrap_or_else(|| action(*forth.start(), *back.start())))
+}
+
+/// The positions at which a channel can resume without losing a message. They start at 0 if its ends agree. Each end is
+/// compared with a later survey of the other, so that messages in flight do not look like a loss.
+fn resume_positions(
+    earlier: &[Node],
+    later: &[Node],
+    from: GroupId,
+    to: GroupId,
+) -> Result<RangeInclusive<u64>, CliError> {
     let count = |nodes: &[Node], shard: GroupId, other: GroupId, field: fn(&ChannelView) -> u64| {
         let mut channels = host(nodes, shard)?.hosted(shard).into_iter().flat_map(|it| &it.channels);
         Ok::<u64, CliError>(channels.find(|it| it.group == other).map_or(0, field))
@@ -161,5 +185,6 @@ fn resume_position(earlier: &[Node], later: &[Node], from: GroupId, to: GroupId)
     let acknowledged = count(earlier, from, to, |it| it.acknowledged)?;
     let is_broken = consumed > count(later, from, to, |it| it.sent)?
         || acknowledged > count(later, to, from, |it| it.consumed)?;
-    Ok(if is_broken { consumed.max(acknowledged) } else { 0 })
+    let highest = consumed.max(acknowledged);
+    Ok(if is_broken { highest..=highest } else { 0..=highest })
 }

@@ -182,8 +182,8 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
         Action::MoveSlots { ranges } | Action::Rebalance { ranges, .. } => {
             format!("move slots: {}", describe_ranges(ranges))
         }
-        Action::RepairChannels { group, other, commits, .. } => {
-            describe_repair(*group, *other, commits.len())
+        Action::RepairChannels { group, other, outgoing, incoming, commits } => {
+            describe_repair([*group, *other], [*outgoing, *incoming], commits.len())
         }
         Action::CancelMove { id } => format!("cancel move {id}"),
         Action::AddShard { group, .. } => format!("add shard {group}"),
@@ -209,12 +209,13 @@ fn describe_spares(group: GroupId, limited: bool, names: &str) -> String {
     }
 }
 
-fn describe_repair(group: GroupId, other: GroupId, commits: usize) -> String {
+fn describe_repair([group, other]: [GroupId; 2], [outgoing, incoming]: [u64; 2], commits: usize) -> String {
     let shards = format!("between shards {group} and {other}");
+    let repair = format!("repair the channels {shards} (skip to messages {outgoing} and {incoming})");
     match commits {
-        0 => format!("repair the channels {shards}"),
+        0 => repair,
         MAX_REPAIR_COMMITS => format!("apply {commits} of the prepared transactions {shards}"),
-        _ => format!("repair the channels {shards}, and apply {commits} of their prepared transactions"),
+        _ => format!("{repair}, and apply {commits} of their prepared transactions"),
     }
 }
 

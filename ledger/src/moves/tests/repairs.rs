@@ -241,14 +241,23 @@ fn a_repair_cancels_a_stuck_move_and_lets_a_drained_shard_retire() {
     network.relay();
     assert_eq!(network.stage(stuck), MoveStage::Cancelled);
 
-    network.split();
+    let backup = network.backup();
+    for name in ["orphan", "another"] {
+        network.begin(1, name);
+    }
+    network.receive(2);
+    network.restore_group(&backup, 1);
+    network.recover(&[1]);
     network.move_all(1, 3);
     network.until_settled();
     network.enact(Action::DrainShard { group: GroupId(1), ranges: Vec::new() });
     network.relay();
     assert!(!network.ledger(0).directory().is_retired(GroupId(1)));
+    assert_eq!(network.ledger(2).locks().count(), 2);
     network.repair();
-    network.until(|it| it.ledger(0).directory().is_retired(GroupId(1)));
+    network.relay();
+    assert!(network.ledger(0).directory().is_retired(GroupId(1)));
+    assert_eq!(network.ledger(2).locks().count(), 0);
 }
 
 fn plain_repair(group: u32, other: u32) -> Action {

@@ -52,19 +52,27 @@ pub fn applied(store: &dyn Store, directory: &Directory, other: GroupId, from: O
     let recovery = directory.recoveries(other, heard).next().or(directory.recoveries(other, Epoch(0)).last());
     let last = store.entry(&Record::Incoming(other).key()).map(|entry| entry.version.height());
     let (Some(recovery), Some(last)) = (recovery, last) else { return page };
+    let epoch = recovery.certificate.recovery.epoch;
+    // Channels are ordered, so all messages before a kept one were kept too. A leader may repeat an old envelope, so only
+    // the oldest of a page counts.
+    let mut is_complete = false;
     for (count, height) in (1..=from.unwrap_or(last).min(last)).rev().enumerate() {
         if count >= MAX_BLOCKS || page.ids.len() >= MAX_TRANSACTIONS {
-            return Applied { next: Some(height), ..page };
+            return Applied { next: (!is_complete).then_some(height), ..page };
         }
-        let Some(block) = store.block(height) else { return Applied { is_pruned: true, ..page } };
-        for envelope in block.payload.envelopes.iter().rev().filter(|it| it.source() == other) {
-            let (outcome, messages) = (&envelope.seal.outcome, &envelope.contents.messages);
-            if directory.is_dropped(outcome) {
-                page.ids.extend(messages.iter().filter_map(|bytes| committed_by(store, bytes)));
-            } else if outcome.epoch < recovery.certificate.recovery.epoch && !messages.is_empty() {
-                // Channels are ordered, so all earlier messages were kept too.
-                return page;
+        let Some(block) = store.block(height) else { return Applied { is_pruned: !is_complete, ..page } };
+        let envelopes = block.payload.envelopes.iter().rev();
+        for envelope in envelopes.filter(|it| it.source() == other && !it.contents.messages.is_empty()) {
+            let outcome = &envelope.seal.outcome;
+            let is_lost = directory.is_dropped(outcome)
+                && directory
+                    .recoveries(other, outcome.epoch)
+                    .all(|it| it.certificate.recovery.epoch >= epoch);
+            if is_lost {
+                page.ids
+                    .extend(envelope.contents.messages.iter().filter_map(|bytes| committed_by(store, bytes)));
             }
+            is_complete = !is_lost && outcome.epoch < epoch;
         }
     }
     page

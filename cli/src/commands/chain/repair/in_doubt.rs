@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_rpc::methods::ListInDoubt;
 use witan_rpc::parameter::IdText;
-use witan_rpc::{ClientError, InDoubtPage, RpcError, TransactionState};
+use witan_rpc::{ClientError, HostedGroup, InDoubtPage, RpcError, TransactionState};
 use witan_types::{GroupId, Height, TxId};
 
 /// A shard, and the node that answers for it.
@@ -18,6 +18,13 @@ use witan_types::{GroupId, Height, TxId};
 pub(super) struct Side<'a> {
     pub(super) shard: GroupId,
     pub(super) node: &'a Node,
+    /// All responding nodes, of which others may host the shard too.
+    pub(super) all: &'a [Node],
+}
+
+/// Whether a copy of a shard follows its running group.
+pub(super) fn is_current(copy: &HostedGroup) -> bool {
+    copy.has_quorum && copy.is_current && !copy.abandoned
 }
 
 /// The effect of a repair on one shard's part of a transaction.
@@ -82,6 +89,25 @@ impl Side<'_> {
         Ok(self.page(coordinator, None).await?.prepared.into_iter().map(|it| it.0).collect())
     }
 
+    /// Asks every host, because some may have pruned the receipt.
+    async fn status(self, id: TxId) -> Result<TransactionState, CliError> {
+        use TransactionState::{Aborted, Committed, Failed, Pending, Unknown};
+        let mut answers = Vec::new();
+        for node in self.all.iter().filter(|it| it.hosted(self.shard).is_some_and(is_current)) {
+            answers.push(patiently(async || node.client.transaction(id).await).await?.status);
+        }
+        if answers.contains(&Committed) && (answers.contains(&Aborted) || answers.contains(&Failed)) {
+            let shard = self.shard;
+            return Err(CliError::failed(format!(
+                "the hosts of shard {shard} disagree on transaction {id}: name only nodes that you trust"
+            )));
+        }
+        Ok([Committed, Aborted, Failed, Pending]
+            .into_iter()
+            .find(|it| answers.contains(it))
+            .unwrap_or(Unknown))
+    }
+
     /// A transaction's status at this coordinator, once it is no longer pending.
     async fn outcome(
         self,
@@ -91,7 +117,7 @@ impl Side<'_> {
     ) -> Result<TransactionState, CliError> {
         let mut waiting = Waiting::start();
         loop {
-            let status = patiently(async || self.node.client.transaction(id).await).await?.status;
+            let status = self.status(id).await?;
             if status != TransactionState::Pending {
                 return Ok(status);
             }
@@ -133,7 +159,7 @@ pub(super) async fn list(
         loop {
             let page = own.page(peer, from).await?;
             for IdText(id) in page.applied {
-                items.entry(id).or_insert(item(id, Fate::Reconcile));
+                items.insert((id, own.shard), item(id, Fate::Reconcile));
             }
             if page.pruned {
                 let (name, shard) = (&own.node.name, own.shard);
@@ -150,10 +176,12 @@ pub(super) async fn list(
         }
         // A decision that was merely in flight has arrived by now.
         for id in own.prepared(peer).await? {
-            items.extend(fates.get(&id).map(|fate| (id, item(id, *fate))));
+            items.extend(fates.get(&id).map(|fate| ((id, own.shard), item(id, *fate))));
         }
     }
-    if let Some(id) = forced.iter().find(|id| items.get(id).is_none_or(|it| it.fate != Fate::Apply)) {
+    if let Some(id) =
+        forced.iter().find(|id| !items.values().any(|it| it.tx_id.0 == **id && it.fate == Fate::Apply))
+    {
         let (one, other) = (one.shard, other.shard);
         return Err(CliError::failed(format!(
             "transaction {id} is not prepared between shards {one} and {other}"
