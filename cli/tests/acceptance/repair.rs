@@ -12,7 +12,8 @@ use witan_types::GroupId;
 
 async fn write_both(testnet: &Testnet, value: &str) -> TxStatusView {
     let ops = [1, 2].map(|shard| put(&key_in(testnet, shard, "key"), value));
-    let status = testnet.client("n0").submit(&testnet.signed(ops.into()), Wait::Applied, DEADLINE).await.unwrap();
+    let status =
+        testnet.client("n0").submit(&testnet.signed(ops.into()), Wait::Applied, DEADLINE).await.unwrap();
     assert_eq!(status.status, TransactionState::Committed);
     status
 }

@@ -731,3 +731,13 @@ fn new_messages_of_a_recovered_shard_do_not_stand_in_for_dropped_ones() {
     network.latest(ONE).for_each(|it| it.recovered_at = None);
     assert_eq!(planned(next(&network)).recovery.height, 11, "shard 1 has dropped nothing");
 }
+
+#[test]
+fn a_forced_recovery_of_a_shard_takes_an_epoch_of_its_generation() {
+    let network = Network::four().losing(&[ONE]);
+    let step =
+        |force, epoch| recover_group(&network.0, ONE, &Request { force, epoch: Some(epoch), ..request() });
+    assert!(matches!(step(true, Epoch(9)), Err(Refusal::Invalid(_))));
+    assert_eq!(planned(step(true, first_epoch(NOW))).recovery.epoch, first_epoch(NOW));
+    assert_eq!(planned(step(false, Epoch(9))).recovery.epoch, Epoch(9));
+}
