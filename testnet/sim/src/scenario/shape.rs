@@ -20,8 +20,8 @@ const USUAL_TIMEOUT_MS: u64 = 300;
 /// longer first view timeout than this, and its network starts with one shard and at most two validators.
 const SLOW_TIMEOUT_MS: u64 = 10_000;
 const SLOW_SEEDS: u64 = 97;
-/// The longest block time. Slot moves stop working at about 8 s.
-const MAX_BLOCK_MS: u64 = 5_000;
+/// The longest block time at which the longest prepare timeout covers four blocks.
+const MAX_BLOCK_MS: u64 = HOUR_MS / 4 - OVERHEAD_MS;
 /// The time that a block's messages and syncs take.
 const OVERHEAD_MS: u64 = 50;
 /// The longest prepare timeout in the genesis of a run that moves slots, at the usual pace.
