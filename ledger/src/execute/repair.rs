@@ -6,17 +6,19 @@
 use super::governance::Governance;
 use super::two_phase::TwoPhase;
 use crate::model::messages::Message;
+use crate::model::messages::moves::MoveMessage;
 use crate::model::messages::repair::RepairMessage;
 use crate::model::messages::shards::{ShardList, ShardMessage};
 use crate::model::messages::two_phase::Decision;
 use crate::model::rules::Rule;
 use crate::tables::coordinator::{CoordinatorRecord, CoordinatorStage};
 use crate::tables::directory::Directory;
+use crate::tables::directory::moves::MAX_ACTIVE_MOVES;
 use crate::tables::directory::shards::ShardStage;
 use crate::tables::locks::Holder;
 use crate::tables::repairs::Repair;
 use witan_types::action::MAX_REPAIR_COMMITS;
-use witan_types::{Action, GroupId, Hash, TxId};
+use witan_types::{Action, GroupId, Hash, Height, TxId};
 
 /// The most inquiries that a block sends to one shard.
 const MAX_INQUIRIES: usize = 256;
@@ -114,7 +116,7 @@ impl TwoPhase<'_, '_> {
     /// Sends the next inquiries of each unfinished repair.
     pub(super) fn inquire_due(&mut self) {
         for (other, from) in self.repairs.unfinished().collect::<Vec<_>>() {
-            if !self.channels.has_room_for_messages(other, MAX_INQUIRIES + 1) {
+            if !self.channels.has_room_for_messages(other, MAX_INQUIRIES + 1 + MAX_ACTIVE_MOVES) {
                 continue;
             }
             let consumed = self.channels.consumed(other);
@@ -128,6 +130,11 @@ impl TwoPhase<'_, '_> {
                 // The original may have been skipped, and the other shard needs it to retire this one's earlier keys.
                 let base = self.runner.epochs.base();
                 self.channels.send(other, &Message::Opened { base: (base.height, base.id()) });
+                // A source stays frozen until it hears this.
+                let gains = self.runner.ownership.tenure().recent_gains(Height::MAX);
+                for gain in gains.filter(|it| it.plan.source == other) {
+                    self.channels.send(other, &Message::Move(MoveMessage::Accepted(gain.plan.id)));
+                }
             }
             self.repairs.put(other, Repair { epoch: self.repairs.epoch(other), inquire_from });
         }

@@ -125,6 +125,11 @@ fn a_loss_of_any_steps_of_a_transaction_is_reported_listed_and_repaired() {
             let tx = network.across(coordinator, "k", checks.clone());
             let take = |network: &mut Network, step: u32| match step {
                 0 => drop(network.block(coordinator, vec![tx.clone()])),
+                // The decision's acknowledgement travels with the next message.
+                _ if step + 1 == steps => {
+                    network.begin(coordinator, "next");
+                    network.until_settled();
+                }
                 _ => drop(network.receive(1 + (coordinator + step + 1) % 2)),
             };
             (0..kept).for_each(|step| take(&mut network, step));
@@ -248,6 +253,7 @@ fn a_repair_cancels_a_stuck_move_and_lets_a_drained_shard_retire() {
     network.receive(2);
     network.restore_group(&backup, 1);
     network.recover(&[1]);
+    network.until_settled();
     network.move_all(1, 3);
     network.until_settled();
     network.enact(Action::DrainShard { group: GroupId(1), ranges: Vec::new() });
@@ -258,6 +264,28 @@ fn a_repair_cancels_a_stuck_move_and_lets_a_drained_shard_retire() {
     network.relay();
     assert!(network.ledger(0).directory().is_retired(GroupId(1)));
     assert_eq!(network.ledger(2).locks().count(), 0);
+}
+
+#[test]
+fn a_repair_completes_a_move_whose_acceptance_was_skipped() {
+    let mut network = Network::with_repairs();
+    network.move_all(2, 1);
+    network.until(|it| it.sender(2).is_some_and(|it| it.frozen_at().is_some()));
+    let id = network.ledger(0).directory().active_moves().next().unwrap().plan.id;
+    let backup = network.backup();
+    for name in ["a", "b"] {
+        network.begin(1, name);
+    }
+    network.receive(2);
+    network.restore_group(&backup, 1);
+    network.cut.insert((0, 1));
+    network.recover(&[1]);
+    network.receive(1);
+    network.cut.clear();
+    (0..10).for_each(|_| network.round());
+    network.repair();
+    network.relay();
+    assert_eq!(network.stage(id), MoveStage::Done);
 }
 
 fn plain_repair(group: u32, other: u32) -> Action {
