@@ -86,8 +86,11 @@ impl Draft {
             served += wanted.clone().filter(|slot| shard.state.ownership().owns_slot(*slot)).count();
             draft.add_shard(*group, shard, shard.has_slots());
         }
+        // A subscription takes the shards that a scan omits to be empty.
+        let is_owned = |slot| shards.values().any(|it| it.state.ownership().owns_slot(slot));
+        let is_whole = only.is_none() || (0..SLOTS).all(is_owned);
         // Without a frozen source, consistent blocks give no slot two owners.
-        if served != wanted.len() || shards.values().any(|it| it.has_frozen(only)) {
+        if !is_whole || served != wanted.len() || shards.values().any(|it| it.has_frozen(only)) {
             return Err(Obstacle::Unserved);
         }
         let range =

@@ -230,3 +230,12 @@ fn a_prepared_write_needs_its_coordinators_ledger() {
     shards.remove(&GroupId(1));
     assert_eq!(Draft::of_keys(&[b.as_str().into()].into(), &shards).err(), Some(Obstacle::NotHosted));
 }
+
+#[test]
+fn a_range_in_one_slot_needs_every_shard_with_slots() {
+    let (network, [tag, ..]) = start(None);
+    let [first, end] = ["/", "0"].map(|last| Key::from(format!("{{{tag}}}{last}").as_str()));
+    let mut hosted = shards(&network);
+    hosted.remove(&GroupId(3));
+    assert_eq!(Draft::of_range(&first, Some(&end), &hosted).err(), Some(Obstacle::Unserved));
+}
