@@ -37,9 +37,10 @@ pub(super) fn screen(
     if !positions.contains_key(&GroupId::ROOT) {
         return Ok(given.to_vec());
     }
-    let running = shards.iter().filter(|it| it.is_added && !it.is_retired && it.tip.is_ok());
+    // A shard may have retired since the client saw it running.
+    let added = shards.iter().filter(|it| it.is_added && it.tip.is_ok());
     let unread: Vec<&ShardHistory> =
-        running.filter(|it| positions.get(&it.group) == Some(&block(it.group, 1))).collect();
+        added.filter(|it| positions.get(&it.group) == Some(&block(it.group, 1))).collect();
     let mut others = positions.clone();
     others.retain(|group, _| unread.iter().all(|it| it.group != *group));
     let past = Past::of(others.clone(), shards);

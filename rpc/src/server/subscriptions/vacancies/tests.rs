@@ -149,6 +149,8 @@ fn stripped(positions: &[(u32, Height)]) -> Vec<Bookmark> {
 #[test]
 fn stripped_positions_never_replay_a_shard_that_a_client_has_filled_in() {
     let from = stripped(&[(1, 50), (2, 50), (3, 1)]);
+    let retired_since = Node::after(&[(4, 3, 10), (3, 1, 20)], &[3, 4], &[]);
+    assert_eq!(retired_since.resume(&from), Err("BAD_PARAMETER"));
     let mut node = Node::after(&[(4, 3, 10), (3, 1, 20)], &[4], &[]);
     assert_eq!(node.resume(&from), Err("BAD_PARAMETER"));
     let mut after_event = from.clone();
@@ -185,7 +187,7 @@ fn unambiguous_positions_need_no_generations() {
     let emptied = Node::after(&[(3, 1, 20)], &[], &[]);
     let refilled = Node::after(&[(2, 1, 10), (1, 2, 60)], &[], &[]);
     for (node, heights) in [
-        (&drained, [50, 50, 1, 1]),
+        (&drained, [50, 50, 0, 0]),
         (&emptied, [1, 1, 1, 1]),
         (&emptied, [22, 50, 1, 1]),
         (&emptied, [50, 50, 0, 1]),
