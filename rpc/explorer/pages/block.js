@@ -15,6 +15,13 @@ const LOOK_MS = 1000;
 function load(group, at, signal) {
   return async () => {
     const block = await call("chain_getBlock", { group, at, txs: "ids" }, { signal });
+    // Block 0 names epoch 1, even in a shard that started in a later one.
+    if (block.height === 0) {
+      const next = await call("chain_getBlock", { group, at: 1, txs: "none" }, { signal })
+        .catch(() => call("chain_getEpoch", { group }, { signal }))
+        .catch(() => block);
+      block.epoch = next.epoch;
+    }
     const [seal] = block.sealed && block.height > 0
       ? await calls([{ method: "chain_getSeal", params: { group, height: block.height } }], { signal })
       : [undefined];

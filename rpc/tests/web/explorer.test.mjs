@@ -198,6 +198,18 @@ const intercept = (replace) => page.route(`${first.rpc}/`, async (route) => {
   return answer ? route.fulfill({ json: { jsonrpc: "2.0", id: request.id, ...answer } }) : route.continue();
 });
 
+test("block 0 shows a shard's first epoch, even above 1", async () => {
+  const [epoch, record] = [2 ** 48, await client.call("chain_getEpoch", { group: 1, epoch: 1 })];
+  await intercept(async ({ method, params }) => {
+    if (params?.group !== 1) return undefined;
+    if (method === "chain_getBlock" && params.at === 1) return { result: { ...(await client.call(method, params)), epoch } };
+    if (method !== "chain_getEpoch") return undefined;
+    return params.epoch === 1 ? { error: { code: -32000, message: "no such epoch" } } : { result: { ...record, epoch } };
+  });
+  await go("block/1/0");
+  await at("block-header").filter({ hasText: record.engine }).waitFor();
+});
+
 test("the pages follow changes of validators and engines", async (t) => {
   const { rpc, node, witan, apply } = await upChanging(t);
   await context.close();
