@@ -83,8 +83,17 @@ impl Recorder {
         self.start_us + micros(self.elapsed())
     }
 
-    pub(crate) fn record(&self, event: Event) -> Fallible {
+    pub(crate) fn record(&self, mut event: Event) -> Fallible {
         (&self.file).write_all((serde_json::to_string(&event)? + "\n").as_bytes())?;
+        // Positions list every retired shard, and the judges ask only whether a request has any.
+        if let Event::Call(call) = &mut event {
+            if let Request::Follow { positions: Some(positions), .. } = &mut call.request {
+                *positions = serde_json::Value::Null;
+            }
+            if let Reply::Changes { positions, .. } = &mut call.reply {
+                *positions = None;
+            }
+        }
         self.events.borrow_mut().push(event);
         Ok(())
     }

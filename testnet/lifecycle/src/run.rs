@@ -149,6 +149,7 @@ impl Run<'_> {
     }
 
     async fn age(&self, options: &Options, workloads: &Workloads<'_>) -> Fallible {
+        let started = std::time::Instant::now();
         let mut nemesis = Nemesis::new(self);
         for _ in 0..3 {
             tokio::join!(nemesis.strike(WARM_UP / 6), sleep(WARM_UP / 3)).0?;
@@ -159,14 +160,14 @@ impl Run<'_> {
         }
         let duration = options.duration;
         let mut next_compaction = duration / 2;
-        while history.elapsed() < duration
-            || (history.elapsed() < duration + MAX_OVERTIME
+        while started.elapsed() < duration
+            || (started.elapsed() < duration + MAX_OVERTIME
                 && !history.inspect(judge::coverage::gaps).is_empty())
         {
-            self.is_measuring.set(duration >= usage::MIN_DURATION && history.elapsed() > duration / 2);
-            if self.is_measuring.get() && history.elapsed() > next_compaction {
+            self.is_measuring.set(duration >= usage::MIN_DURATION && started.elapsed() > duration / 2);
+            if self.is_measuring.get() && started.elapsed() > next_compaction {
                 usage::compact(self).await?;
-                next_compaction = history.elapsed().max(next_compaction + duration / 2 / usage::COMPACTIONS);
+                next_compaction = started.elapsed().max(next_compaction + duration / 2 / usage::COMPACTIONS);
             }
             operator.act(None).await?;
         }

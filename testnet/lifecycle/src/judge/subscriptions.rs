@@ -52,7 +52,10 @@ fn replay<'a>(index: &Index<'a>) -> (Mirrors<'a>, Vec<String>) {
         if let (Request::Scan { prefix }, Reply::Scanned { entries, .. }) = (&call.request, &call.reply) {
             let entries: BTreeMap<&str, &Entry> = entries.iter().map(|it| (it.key.as_str(), it)).collect();
             let scanned = Some(entries.keys().copied().collect());
-            mirrors.insert((&call.client, prefix), Mirror { opened_us: 0, current_us: 0, entries, scanned });
+            mirrors.insert(
+                (&call.client, prefix),
+                Mirror { opened_us: 0, current_us: call.began_us, entries, scanned },
+            );
         }
         let (Request::Follow { prefix, positions, .. }, Reply::Changes { changes, .. }) =
             (&call.request, &call.reply)

@@ -327,4 +327,9 @@ fn a_subscription_continues_from_its_scan() {
     fails("subscriptions", "does not follow", &after(&[scan(&[]), second]), &[1, 2]);
     fails("subscriptions", "never got", &after(&[scan(&[&[1]])]), &[1, 2]);
     fails("subscriptions", "never got", &after(&[scan(&[])]), &[1, 2]);
+    let refusal = json!({"refusal": {
+        "client": "rust", "prefix": "a", "error": {"reason": "PRUNED", "message": ""},
+        "atUs": 103 * SECOND, "keptSinceUs": 70 * SECOND,
+    }});
+    fails("subscriptions", "missed nothing", &after(&[scan(&[&[1, 2]]), refusal]), &[1, 2]);
 }
