@@ -256,9 +256,9 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
     }
     if request.force {
         notes.push(
-            "Warning: --force may hide that another group has acted on a lost block. The two could then no longer \
-             transact with each other, and keys could stay locked for good. Keep a snapshot from before the loss: \
-             only that can repair it."
+            "Warning: --force may hide that another group has acted on a lost block. The two then need \
+             `witan chain repair`, and transactions may stay half applied. Keep a snapshot from before the loss: \
+             only that makes them whole."
                 .into(),
         );
     }

@@ -189,6 +189,19 @@ impl Session<'_> {
     }
 
     async fn show(&self, survey: &Survey, planned: &RecoveryPlan) -> Result<Plan, CliError> {
+        // A recovered shard reuses the positions of its dropped messages, which hides them from the planner's counts.
+        let (group, height) = (planned.recovery.group, planned.recovery.height);
+        if !survey.request.force
+            && let Some(holder) = survey.nodes().find(|it| it.view.node_id == planned.holder)
+            && let Some(&other) = holder.hosted(group).and_then(|it| it.broken_channels.first())
+        {
+            return Err(self.refused(&Refusal::DroppedInput {
+                group,
+                height,
+                other,
+                node: holder.name.clone(),
+            }));
+        }
         let mut plan = Plan::new(survey.basis(planned), &[], planned.action.clone(), true)?;
         let warnings = survey.compare_chains(planned.recovery.group).await?;
         plan.notes = [planned.notes.clone(), warnings, plan.notes].concat();
