@@ -196,6 +196,21 @@ export type Action = {
   /** Bytes per shard and minute of block time, up to 2^40, or 0 for no limit. */
   bytesPerMinute: number;
   type: "setOpenBudget";
+} | {
+  /**
+   * The prepared transactions to apply instead of releasing them. A list of 256 may be incomplete, so the action then
+   * does nothing else.
+   */
+  commits: TxId[];
+  /** The shard with the lower number. */
+  group: GroupId;
+  /** The position below which the messages from `other` to `group` are skipped. */
+  incoming: number;
+  /** The other shard. */
+  other: GroupId;
+  /** The position below which the messages from `group` to `other` are skipped. */
+  outgoing: number;
+  type: "repairChannels";
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -398,6 +413,8 @@ export type ConfigurationView = {
   operators: Operators;
   /** The parameters. Each group applies them as soon as it receives them. */
   parameters: Parameters;
+  /** The same for actions of protocol version 7. */
+  protocol7Approvals?: ApprovalView[];
   /** The configuration version: 1 at genesis, incremented by each change. */
   version: number;
 };
@@ -1096,6 +1113,11 @@ export type HistoryPage = {
 export type HostedGroup = {
   /** Whether it has, or may have, sealed blocks that a recovery discarded. */
   abandoned: boolean;
+  /**
+   * The shards that have lost blocks on which this one has acted, until operators repair their channels. Absent if
+   * there are none.
+   */
+  brokenChannels?: GroupId[];
   /** The channels to and from other groups that have carried messages. */
   channels: ChannelView[];
   /** The engine that the replica runs. */
@@ -1140,6 +1162,21 @@ export type HotKey = {
   load: number;
   /** Its slot. */
   slot: number;
+};
+
+/** The result of `shard_listInDoubt`. */
+export type InDoubtPage = {
+  /**
+   * The transactions that this shard has committed or precommitted because of blocks that the other has lost. One may
+   * be listed more than once.
+   */
+  applied: TxId[];
+  /** The `from` of the next page; null on the last page. */
+  next: number | null;
+  /** The transactions that hold locks in this shard until the other decides them. Only the first page lists them. */
+  prepared: TxId[];
+  /** Whether the search ended at a block that this node has pruned, so that `applied` may be incomplete. */
+  pruned: boolean;
 };
 
 /** A key's slot and shard: the result of `shard_forKey`. */
@@ -2859,6 +2896,21 @@ export interface Methods {
       encoding?: Encoding;
     };
     result: LockPage;
+  };
+  /**
+   * Lists a hosted shard's transactions that a forced recovery may have split between it and another shard. A page
+   * searches up to 128 blocks, newest first.
+   */
+  shard_listInDoubt: {
+    params: {
+      /** The hosted shard. */
+      group: GroupId;
+      /** The other shard. */
+      other: GroupId;
+      /** The `next` of the previous page. */
+      from?: number;
+    };
+    result: InDoubtPage;
   };
   /** Returns the sizes and limits of this node's mempools. */
   mempool_status: {
