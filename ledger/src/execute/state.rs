@@ -190,7 +190,7 @@ impl GroupState {
     /// Whether execution ignores an envelope until operators repair its channel.
     pub(crate) fn awaits_repair(&self, envelope: &Envelope) -> bool {
         self.epochs.has(Rule::Repairs)
-            && self.repairs.follows_recovery(&self.channels, envelope)
+            && envelope.seal.outcome.epoch >= witan_types::generation::first_epoch(1)
             && self.repairs.shows_loss(&self.channels, envelope)
     }
 

@@ -38,7 +38,7 @@ impl Repairs {
     }
 
     /// Whether an envelope follows a recovery of its source, after which no message was consumed and no repair made.
-    pub(crate) fn follows_recovery(&self, channels: &Channels, envelope: &Envelope) -> bool {
+    fn follows_recovery(&self, channels: &Channels, envelope: &Envelope) -> bool {
         let generation = |epoch: Epoch| epoch.0 / generation::first_epoch(1).0;
         let known = channels.fence(envelope.source()).max(self.epoch(envelope.source()));
         generation(envelope.seal.outcome.epoch) > generation(known)

@@ -225,6 +225,22 @@ fn damage_under_protocol_6_is_repaired_after_an_upgrade() {
 }
 
 #[test]
+fn a_channel_that_resumed_in_one_direction_stays_reported_after_an_upgrade() {
+    let mut network = Network::with_generations();
+    network.split();
+    for name in ["a", "b", "c"] {
+        network.begin(1, name);
+        network.relay();
+    }
+    assert!(network.gap(1, 2) == 0 && network.gap(2, 1) > 0);
+    network.allow_repairs();
+    network.relay();
+    assert!(network.reports_loss());
+    network.repair();
+    network.assert_connected("resumed");
+}
+
+#[test]
 fn a_second_loss_needs_a_second_repair() {
     let mut network = Network::with_repairs();
     for _ in 0..2 {
