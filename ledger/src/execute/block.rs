@@ -145,9 +145,10 @@ fn handle(
         Message::Shard(ShardMessage::Closed(group)) if is_root => {
             state.governance().shards().on_closed(source, group)
         }
-        Message::Shard(message @ ShardMessage::Farewell) if state.epochs().has(Rule::Repairs) => {
+        Message::Shard(message @ ShardMessage::Farewell) if state.epochs().has(Rule::Farewells) => {
             state.two_phase(block).release_orphans(source);
-            state.shard().on_message(source, message)
+            state.shard().on_message(source, message);
+            state.two_phase(block).expire_unanswerable()
         }
         Message::Shard(message) => state.shard().on_message(source, message),
         Message::ThreePhase(message) if is_root => state.witness().on_message(source, message, block.height),

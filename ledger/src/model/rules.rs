@@ -42,6 +42,8 @@ pub(crate) enum Rule {
     ScaledMoves,
     /// A shard that is added after a recovery of the root group starts in that generation's epochs.
     FreshEpochs,
+    /// No attempt waits for a shard that has left.
+    Farewells,
 }
 
 impl Rule {
@@ -58,7 +60,7 @@ impl Rule {
             Rule::Contracts => CONTRACTS_PROTOCOL,
             Rule::Force => FORCE_PROTOCOL,
             Rule::ThreePhase => THREE_PHASE_PROTOCOL,
-            Rule::ScaledMoves | Rule::FreshEpochs => REPAIRS_PROTOCOL,
+            Rule::ScaledMoves | Rule::FreshEpochs | Rule::Farewells => REPAIRS_PROTOCOL,
         }
     }
 

@@ -8,6 +8,7 @@ use crate::execute::runner::Part;
 use crate::model::faults::PlantedFault;
 use crate::model::messages::Message;
 use crate::model::messages::two_phase::{Answer, Decision, Refusal};
+use crate::model::rules::Rule;
 use crate::model::transaction::{MAX_READ_BYTES, Place, is_read_only, reads_size, returned_key};
 use crate::model::value::{AbortReason, FailureReason, Participant, Read, TransactionOutcome};
 use crate::tables::coordinator::{CoordinatorRecord, CoordinatorStage, Vote};
@@ -107,6 +108,9 @@ impl TwoPhase<'_, '_> {
     /// The deadline for the votes of an attempt that starts now. A read-only transaction holds its locks briefly, and doubles
     /// that time with each attempt so that slow groups can answer. In all it takes no longer than a write, except for conflicts.
     fn deadline_ms(&self, record: &CoordinatorRecord) -> u64 {
+        if self.runner.epochs.has(Rule::Farewells) && self.has_left(record) {
+            return self.now_ms;
+        }
         let transaction = &record.transaction.transaction;
         let Parameters { read_timeout_ms, prepare_timeout_ms, .. } = *self.parameters;
         if !is_read_only(transaction) {
@@ -252,11 +256,25 @@ impl TwoPhase<'_, '_> {
         record.since_ms.saturating_add(self.parameters.prepare_timeout_ms)
     }
 
+    /// Whether a participant has left. It never votes, and its slots have a new owner.
+    fn has_left(&self, record: &CoordinatorRecord) -> bool {
+        record.participants.iter().any(|group| self.channels.is_closed(*group))
+    }
+
+    /// Ends the wait of each attempt with a participant that has left.
+    pub(crate) fn expire_unanswerable(&mut self) {
+        let records: Vec<_> = self.coordinator.records().filter(|it| self.has_left(it)).cloned().collect();
+        for mut record in records {
+            if let CoordinatorStage::Preparing { deadline_ms, .. } = &mut record.stage {
+                *deadline_ms = self.now_ms;
+                self.coordinator.put(record.transaction.id(), record);
+            }
+        }
+    }
+
     fn miss_deadline(&mut self, id: TxId, record: CoordinatorRecord) {
         let reason = AbortReason::Deadline;
-        // A shard that has retired never votes, and its slots have a new owner.
-        let has_left = record.participants.iter().any(|group| self.channels.is_closed(*group));
-        if has_left || self.may_retry_read(&record) {
+        if self.has_left(&record) || self.may_retry_read(&record) {
             self.retry_later(id, record, reason, None);
         } else {
             self.abort(&id, TransactionOutcome::Aborted { reason });

@@ -234,3 +234,25 @@ fn an_added_shard_starts_at_the_protocol_version_of_the_root_group() {
     let (terms, _) = network.ledger(4).epoch();
     assert_eq!((terms.epoch().0, terms.protocol), (1, witan_types::NEWEST_PROTOCOL));
 }
+
+#[test]
+fn from_protocol_7_no_transaction_waits_for_the_vote_of_a_shard_that_has_left() {
+    for is_before_farewell in [true, false] {
+        let mut network = Network::start();
+        network.enact(Action::Upgrade { protocol: witan_types::action::REPAIRS_PROTOCOL });
+        network.until_settled();
+        let keys = [network.key(3, "a"), network.key(1, "b")];
+        network.cut.extend([(0, 3), (3, 1), (1, 3)]);
+        network.enact(drain(&network, 1, 2));
+        network.until_settled();
+        network.cut.remove(&(1, 3));
+        if !is_before_farewell {
+            network.receive(3);
+        }
+        network.run(3, keys.iter().map(|key| append(key)).collect());
+        let deadline_ms = network.now_ms + network.ledger(3).parameters().prepare_timeout_ms;
+        network.cut.remove(&(0, 3));
+        network.until(|it| keys.iter().all(|key| it.entry(key).is_some()));
+        assert!(network.now_ms < deadline_ms, "{is_before_farewell}");
+    }
+}
