@@ -23,6 +23,26 @@ async fn start(testnet: &mut Testnet, name: &str) {
     testnet.network.wait_answering(&[name.to_owned()], DEADLINE).await.unwrap();
 }
 
+async fn back_up(testnet: &Testnet) {
+    let (home, backup) = (&testnet.network.node("n0").unwrap().home, testnet.path("backup"));
+    run(&["snapshot", "create", "--home", text(home), "--out", text(&backup), "--json"]).await.json();
+}
+
+async fn restore(testnet: &mut Testnet) {
+    let (home, backup) = (testnet.network.node("n0").unwrap().home.clone(), testnet.path("backup"));
+    testnet.network.stop("n0").await.unwrap();
+    std::fs::remove_dir_all(home.join("data")).unwrap();
+    run(&["snapshot", "restore", text(&backup), "--home", text(&home), "--json"]).await.json();
+    start(testnet, "n0").await;
+}
+
+/// The number of messages from shard 2 that shard 1 has consumed.
+async fn consumed(testnet: &Testnet) -> u64 {
+    let view = testnet.client("n0").membership().await.unwrap();
+    let channels = &view.groups[1].hosted.as_ref().unwrap().channels;
+    channels.iter().find(|it| it.group == GroupId(2)).unwrap().consumed
+}
+
 async fn until_reported(testnet: &Testnet, is_broken: bool) {
     until("the health of the channel is reported", async || {
         let warnings = testnet.client("n1").health().await?.warnings;
@@ -41,15 +61,10 @@ fn channels_that_a_forced_recovery_has_broken_are_reported_until_operators_repai
         govern(testnet, "chain upgrade").await;
         write_both(testnet, "kept").await;
         testnet.reads("n1", &key_in(testnet, 2, "key"), "kept").await;
-        let (home, backup) = (testnet.network.node("n0").unwrap().home.clone(), testnet.path("backup"));
-        run(&["snapshot", "create", "--home", text(&home), "--out", text(&backup), "--json"]).await.json();
+        back_up(testnet).await;
         let lost = write_both(testnet, "lost").await.tx_id.to_string();
-        for name in ["n0", "n1"] {
-            testnet.network.stop(name).await.unwrap();
-        }
-        std::fs::remove_dir_all(home.join("data")).unwrap();
-        run(&["snapshot", "restore", text(&backup), "--home", text(&home), "--json"]).await.json();
-        start(testnet, "n0").await;
+        testnet.network.stop("n1").await.unwrap();
+        restore(testnet).await;
         govern(testnet, "chain recover --group 1 --force").await;
         let said = refusal(testnet, "chain repair").await;
         assert!(said.contains("current copy of shard"), "{said}");
@@ -78,5 +93,47 @@ fn channels_that_a_forced_recovery_has_broken_are_reported_until_operators_repai
         until_reported(testnet, false).await;
         write_both(testnet, "repaired").await;
         assert_eq!(json(testnet, "chain repair").await["status"], "unchanged");
+        let said = refusal(testnet, &format!("chain repair --apply {lost}")).await;
+        assert!(said.contains("needs --shards"), "{said}");
+    });
+}
+
+#[test]
+fn a_repair_applies_a_part_whose_lost_commit_has_reached_a_third_shard() {
+    let slot = Slot::take();
+    let group_nodes = [(GroupId(1), vec![0]), (GroupId(2), vec![1]), (GroupId(3), vec![2, 3])].into();
+    let spec = Spec { validators: 4, shards: 3, group_nodes, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        for operator in [0, 1] {
+            json(testnet, &format!("tx approve --set prepareTimeoutMs=600000 --from {operator}")).await;
+        }
+        govern(testnet, "chain upgrade").await;
+        write_both(testnet, "kept").await;
+        back_up(testnet).await;
+        testnet.network.stop("n2").await.unwrap();
+        let (keys, before) = ([1, 2, 3].map(|shard| key_in(testnet, shard, "key")), consumed(testnet).await);
+        let tx = testnet.signed(keys.iter().map(|key| put(key, "lost")).collect());
+        testnet.client("n0").submit(&tx, Wait::Accepted, DEADLINE).await.unwrap();
+        until("shard 2 has voted", async || require(consumed(testnet).await > before, before)).await;
+        testnet.network.stop("n1").await.unwrap();
+        start(testnet, "n2").await;
+        testnet.reads("n3", &keys[2], "lost").await;
+        restore(testnet).await;
+        start(testnet, "n1").await;
+        let rpc = testnet.network.node("n0").unwrap().rpc.clone();
+        until("the root group has a quorum", async || {
+            let view = testnet.client("n0").membership().await?;
+            require(view.groups[0].hosted.as_ref().is_some_and(|it| it.has_quorum && it.is_current), ())
+        })
+        .await;
+        for operator in [0, 1] {
+            json(testnet, &format!("chain recover --group 1 --force --rpc {rpc} --from {operator}")).await;
+        }
+        until_reported(testnet, true).await;
+
+        let report = json(testnet, "chain repair --shards 1,2").await;
+        let fates: Vec<_> = report["inDoubt"].as_array().unwrap().iter().map(|it| &it["fate"]).collect();
+        assert_eq!(fates, ["apply", "reconcile"]);
+        testnet.reads("n1", &keys[1], "lost").await;
     });
 }

@@ -26,7 +26,7 @@ restore lost writes.";
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
-    /// The two shards [default: the first pair that a node reports as broken]
+    /// The two shards [default: the first broken pair]
     #[arg(long, value_name = "A,B", value_parser = parse_pair)]
     shards: Option<Pair>,
     /// Apply this prepared transaction, whose outcome its coordinator has lost or pruned
@@ -65,8 +65,11 @@ struct Repaired {
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let nodes = Nodes::find(context)?;
     let earlier = survey(&nodes, context).await?;
-    let mut remaining = broken_pairs(&earlier);
+    let mut remaining = broken_pairs(&earlier, &survey(&nodes, context).await?);
     let Some(pair @ Pair(group, other)) = args.shards.or(remaining.first().copied()) else {
+        if !args.apply.is_empty() {
+            return Err(CliError::failed("no channel is broken, so --apply needs --shards"));
+        }
         return report_intact(&earlier, context);
     };
     let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node, all: &earlier });
@@ -110,12 +113,20 @@ async fn survey(nodes: &Nodes, context: &Context) -> Result<Vec<Node>, CliError>
     Ok(others)
 }
 
-fn broken_pairs(nodes: &[Node]) -> BTreeSet<Pair> {
-    let mut pairs = BTreeSet::new();
-    for entry in nodes.iter().flat_map(|node| &node.view.groups) {
-        let others = entry.hosted.iter().flat_map(|hosted| &hosted.broken_channels);
-        pairs.extend(others.map(|other| Pair::of(entry.group, *other)));
+/// The pairs that a node reports, or whose counts disagree. Below protocol version 7, a restart can clear a report.
+fn broken_pairs(earlier: &[Node], later: &[Node]) -> BTreeSet<Pair> {
+    let (mut pairs, mut channels) = (BTreeSet::new(), BTreeSet::new());
+    for entry in earlier.iter().flat_map(|node| &node.view.groups) {
+        let Some(hosted) = &entry.hosted else { continue };
+        pairs.extend(hosted.broken_channels.iter().map(|other| Pair::of(entry.group, *other)));
+        if entry.generation > 0 || entry.recovered_at.is_some() {
+            let others = earlier.last().into_iter().flat_map(|best| &best.view.groups);
+            channels
+                .extend(others.map(|it| Pair::of(entry.group, it.group)).filter(|it| it.0 != GroupId::ROOT));
+        }
     }
+    let has_gap = |from, to| resume_positions(earlier, later, from, to).is_ok_and(|it| *it.start() > 0);
+    pairs.extend(channels.into_iter().filter(|it| has_gap(it.0, it.1) || has_gap(it.1, it.0)));
     pairs
 }
 

@@ -41,6 +41,9 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
         for live in &network.live_nodes {
             check_channels(live, &mut finding).await;
         }
+        if finding.verdict == Verdict::Broken {
+            finding.covered = "the channels between shards".into();
+        }
         return finding;
     }
     let mut finding = Finding::of(Promise::Liveness);

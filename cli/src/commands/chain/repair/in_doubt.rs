@@ -28,7 +28,7 @@ pub(super) fn is_current(copy: &HostedGroup) -> bool {
 }
 
 /// The effect of a repair on one shard's part of a transaction.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Fate {
     /// It is prepared, and the repair applies it.
@@ -59,7 +59,7 @@ impl List {
     pub(super) fn notes(&self) -> Vec<String> {
         let line = |InDoubt { tx_id: IdText(id), group, other, fate }: &InDoubt| match fate {
             Fate::Apply => {
-                format!("  {id}  apply: prepared in shard {group}, which lost the commit of shard {other}")
+                format!("  {id}  apply: prepared in shard {group}, which awaits the commit of shard {other}")
             }
             Fate::Release => {
                 format!("  {id}  release: prepared in shard {group}, with no commit in shard {other}")
@@ -68,7 +68,8 @@ impl List {
                 format!("  {id}  reconcile: applied in shard {group}, but shard {other} may have lost it")
             }
         };
-        let heading = format!("Transactions in doubt: {}", self.items.len());
+        let ids: BTreeSet<TxId> = self.items.iter().map(|it| it.tx_id.0).collect();
+        let heading = format!("Transactions in doubt: {}", ids.len());
         [heading].into_iter().chain(self.items.iter().map(line)).chain(self.warnings.clone()).collect()
     }
 
@@ -87,6 +88,53 @@ impl Side<'_> {
 
     async fn prepared(self, coordinator: Side<'_>) -> Result<BTreeSet<TxId>, CliError> {
         Ok(self.page(coordinator, None).await?.prepared.into_iter().map(|it| it.0).collect())
+    }
+
+    /// The transactions that this shard has committed or precommitted because of dropped blocks of `other`.
+    async fn applied(
+        self,
+        other: Side<'_>,
+        warnings: &mut Vec<String>,
+        context: &Context,
+    ) -> Result<BTreeSet<TxId>, CliError> {
+        let (name, shard) = (&self.node.name, self.shard);
+        let (mut ids, mut from, mut waiting) = (BTreeSet::new(), None, Waiting::start());
+        loop {
+            let page = self.page(other, from).await?;
+            ids.extend(page.applied.into_iter().map(|it| it.0));
+            if page.pruned {
+                warnings
+                    .push(format!("The list may be incomplete: {name} has pruned blocks of shard {shard}."));
+            }
+            let Some(next) = page.next.filter(|next| from.is_none_or(|from| *next < from)) else {
+                return Ok(ids);
+            };
+            from = Some(next);
+            waiting.pause(&format!("searching shard {shard} at block {next}"), context).await;
+        }
+    }
+
+    /// The commits that a coordinator has lost after a third shard had applied them.
+    async fn applied_elsewhere(
+        self,
+        coordinator: Side<'_>,
+        warnings: &mut Vec<String>,
+        context: &Context,
+    ) -> Result<BTreeSet<TxId>, CliError> {
+        let (mut ids, groups) = (BTreeSet::new(), self.node.view.groups.iter().map(|it| it.group));
+        for shard in groups.filter(|it| ![GroupId::ROOT, self.shard, coordinator.shard].contains(it)) {
+            let Ok(node) = super::host(self.all, shard) else {
+                warnings.push(format!(
+                    "Warning: shard {shard} may have applied a transaction that is released here: name one of its hosts with --rpc."
+                ));
+                continue;
+            };
+            let third = Side { shard, node, ..self };
+            ids.extend(
+                &third.applied(coordinator, warnings, context).await? - &third.prepared(coordinator).await?,
+            );
+        }
+        Ok(ids)
     }
 
     /// Asks every host, because some may have pruned the receipt.
@@ -153,31 +201,32 @@ pub(super) async fn list(
 ) -> Result<List, CliError> {
     let (mut items, mut warnings) = (BTreeMap::new(), Vec::new());
     for (own, peer) in [(one, other), (other, one)] {
-        let item =
-            |id: TxId, fate: Fate| InDoubt { tx_id: IdText(id), group: own.shard, other: peer.shard, fate };
-        let (mut from, mut waiting) = (None, Waiting::start());
-        loop {
-            let page = own.page(peer, from).await?;
-            for IdText(id) in page.applied {
-                items.insert((id, own.shard), item(id, Fate::Reconcile));
-            }
-            if page.pruned {
-                let (name, shard) = (&own.node.name, own.shard);
-                warnings
-                    .push(format!("The list may be incomplete: {name} has pruned blocks of shard {shard}."));
-            }
-            let Some(next) = page.next.filter(|next| from.is_none_or(|from| *next < from)) else { break };
-            from = Some(next);
-            waiting.pause(&format!("searching shard {} at block {next}", own.shard), context).await;
+        let mut add = |id: TxId, fate: Fate| {
+            items.insert(
+                (id, own.shard, fate),
+                InDoubt { tx_id: IdText(id), group: own.shard, other: peer.shard, fate },
+            );
+        };
+        for id in own.applied(peer, &mut warnings, context).await? {
+            add(id, Fate::Reconcile);
         }
-        let mut fates = BTreeMap::new();
+        let mut outcomes = BTreeMap::new();
         for id in own.prepared(peer).await? {
-            fates.insert(id, fate(id, peer.outcome(id, timeout, context).await?, forced)?);
+            outcomes.insert(id, peer.outcome(id, timeout, context).await?);
         }
         // A decision that was merely in flight has arrived by now.
-        for id in own.prepared(peer).await? {
-            items.extend(fates.get(&id).map(|fate| ((id, own.shard), item(id, *fate))));
+        let prepared = own.prepared(peer).await?;
+        outcomes.retain(|id, _| prepared.contains(id));
+        let elsewhere = match outcomes.values().all(|it| *it == TransactionState::Committed) {
+            true => BTreeSet::new(),
+            false => own.applied_elsewhere(peer, &mut warnings, context).await?,
+        };
+        for (id, status) in outcomes {
+            fates(id, status, elsewhere.contains(&id), forced)?.iter().for_each(|fate| add(id, *fate));
         }
+    }
+    if !forced.is_empty() {
+        warnings.push("Pass --apply again in each repair that lists one of these transactions.".into());
     }
     if let Some(id) =
         forced.iter().find(|id| !items.values().any(|it| it.tx_id.0 == **id && it.fate == Fate::Apply))
@@ -190,14 +239,21 @@ pub(super) async fn list(
     Ok(List { items: items.into_values().collect(), warnings })
 }
 
-/// The fate of a prepared transaction, by its status at the coordinator.
-fn fate(id: TxId, status: TransactionState, forced: &[TxId]) -> Result<Fate, CliError> {
+/// The fates of a prepared transaction, by its status at the coordinator.
+fn fates(
+    id: TxId,
+    status: TransactionState,
+    is_applied_elsewhere: bool,
+    forced: &[TxId],
+) -> Result<&'static [Fate], CliError> {
+    const WITHOUT_COORDINATOR: &[Fate] = &[Fate::Apply, Fate::Reconcile];
     match status {
-        TransactionState::Committed => Ok(Fate::Apply),
-        _ if !forced.contains(&id) => Ok(Fate::Release),
+        TransactionState::Committed => Ok(&[Fate::Apply]),
+        _ if is_applied_elsewhere => Ok(WITHOUT_COORDINATOR),
+        _ if !forced.contains(&id) => Ok(&[Fate::Release]),
         TransactionState::Failed | TransactionState::Aborted => Err(CliError::failed(format!(
             "transaction {id} cannot be applied: its coordinator has aborted it"
         ))),
-        _ => Ok(Fate::Apply),
+        _ => Ok(WITHOUT_COORDINATOR),
     }
 }

@@ -12,7 +12,8 @@ const MAX_FINISHED: usize = 20;
 /// A target that acknowledges nothing for this long counts as an obstacle. Milliseconds.
 const SILENT_AFTER_MS: u64 = 5_000;
 const RESTORE: &str = "Run `witan explain` for the cause, then restart its members or recover it";
-const DIAGNOSE: &str = "It has a quorum but may be overloaded: run `witan explain` on its members";
+const DIAGNOSE: &str =
+    "It has a quorum but may be overloaded, or its channel may be broken: run `witan explain` on its members";
 
 impl Diagnosis {
     pub(crate) fn read_moves(&self) -> MoveList {
