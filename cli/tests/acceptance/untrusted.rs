@@ -153,3 +153,30 @@ async fn a_hostile_document_gets_a_short_refusal() {
         assert!(said.stderr.contains(cause) && said.stderr.len() < 1_000, "{:.1000}", said.stderr);
     }
 }
+
+/// The relay adds the report, because the planner's counts refuse a simple loss first, with the same words.
+#[test]
+fn a_shard_that_reports_a_broken_channel_is_recovered_only_by_force() {
+    let slot = Slot::take();
+    let group_nodes = [(witan_types::GroupId(1), vec![0, 3])].into();
+    let spec = Spec { validators: 4, shards: 2, group_nodes, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        crate::epochs::govern(testnet, "chain upgrade").await;
+        testnet.network.stop("n3").await.unwrap();
+        let words = ["chain", "recover", "--group", "1", "--dry-run"];
+        crate::wait::until("the recovery can be planned", async || {
+            let (said, _) = relayed(testnet, &words, |_| ()).await;
+            crate::wait::require(said.code == Some(0), said)
+        })
+        .await;
+        let report = |response: &mut Value| {
+            if let Some(hosted) = response.pointer_mut("/result/groups/1/hosted") {
+                hosted["brokenChannels"] = json!([2]);
+            }
+        };
+        let (said, _) = relayed(testnet, &words, report).await;
+        assert!(said.code == Some(1) && said.stderr.contains("recovery of group 2 dropped"), "{said:?}");
+        let (said, _) = relayed(testnet, &[&words[..], &["--force"]].concat(), report).await;
+        assert_eq!(said.code, Some(0), "{said:?}");
+    });
+}

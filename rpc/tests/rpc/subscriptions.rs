@@ -531,3 +531,21 @@ async fn a_recovery_abandons_the_subscribers_beyond_its_base_whether_connected_o
     assert_eq!((replacement.block.height, replacement.generation), (TIP, "1-a".parse().ok()));
     resume(Since::Bookmarks(blocks.bookmarks())).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_scans_positions_are_refused_if_a_shard_on_other_nodes_has_held_slots_since() {
+    use witan_rpc::server::{Departure, ShardHistory};
+    let (network, group) = (devnet().await, GroupId(2));
+    let departure = |height| Departure { target: GroupId(1), arrived_at: Some(height), frozen_at: None };
+    network.node.chain.other_shards.lock().unwrap().push(ShardHistory {
+        group,
+        is_added: false,
+        is_retired: false,
+        tip: Err(RpcError::NotHosted { group, nodes: Vec::new() }),
+        departures: vec![departure(1), departure(TIP)],
+    });
+    let client = connect(&network).await;
+    let from = |height: Height| json!({"prefix": "0x71", "from": [{"group": 1, "height": height}]});
+    assert_eq!(refused(&client, "state_subscribe", from(TIP)).await.data["reason"], "NOT_FOUND");
+    subscribe(&client, "state_subscribe", from(TIP + 1)).await;
+}

@@ -252,3 +252,40 @@ impl Session<'_> {
         governance::enact(&self.nodes, action, options, self.context).await.map(Some)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::Cli;
+    use crate::context::tests::network;
+    use std::ffi::OsString;
+    use witan_testnet::local::Spec;
+
+    #[tokio::test]
+    async fn waits_grow_on_a_slow_network_except_a_typed_timeout() {
+        for (line, seconds) in [("witan chain recover", 1_200), ("witan chain recover --timeout 5m", 300)] {
+            let context = &Context::new(Cli::read(line.split(' ').map(OsString::from)).unwrap().global);
+            let folder = tempfile::tempdir().unwrap();
+            let session = Session {
+                args: Args {
+                    all: false,
+                    members: Vec::new(),
+                    replace: Vec::new(),
+                    engine: None,
+                    epoch: None,
+                    upgrade: false,
+                    certificate: None,
+                    wait: false,
+                    options: Options::default(),
+                },
+                request: Request::default(),
+                nodes: Nodes::of_local(network(folder.path(), Spec::default(), &["n0"]), context).unwrap(),
+                context,
+                started: Instant::now(),
+                parameters: Parameters { base_timeout_ms: 4_000, ..Parameters::default() }.into(),
+            };
+            assert_eq!(session.options().timeout.as_secs(), seconds, "{line}");
+            assert_eq!(session.scale(Duration::from_secs(5)).as_secs(), 20);
+        }
+    }
+}

@@ -77,3 +77,10 @@ fn a_scan_omits_expired_keys_that_are_still_stored() {
     let store = store(folder.path(), vec![vec![expiring(1, 0), expiring(2, u64::MAX)]]);
     assert_eq!(pages(&store, 0, 10, SCAN_STEPS), [[key(2).0]]);
 }
+
+#[test]
+fn a_scan_within_a_tag_needs_only_its_slot() {
+    let slots = |prefix: &str| slots_of(&ScanRange::prefix(prefix.into())).iter().collect::<Vec<_>>();
+    assert_eq!(slots("{cart}/"), [witan_ledger::slots::slot_of(&Key::from("{cart}/1"))]);
+    assert_eq!(slots("cart/").len(), usize::from(SLOTS));
+}
