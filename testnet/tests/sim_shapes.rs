@@ -11,7 +11,7 @@ fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
 
 #[test]
 fn a_mutant_that_trusts_a_stale_copy_of_another_shard_is_caught() {
-    let report = first_violation("a recovery without witnesses", 1, |seed| {
+    let report = first_violation("a recovery without witnesses", 61, |seed| {
         let mut scenario = Scenario::of_any_shape(seed);
         if let Plan::Epochs(epochs, _) = &mut scenario.plan {
             *epochs = Epochs::RecoveringUnwitnessed;

@@ -269,6 +269,8 @@ fn a_repair_cancels_a_stuck_move_and_lets_a_drained_shard_retire() {
     network.receive(2);
     network.restore_group(&backup, 1);
     network.recover(&[1]);
+    // No vote or inquiry is answered before the farewell.
+    network.cut.insert((2, 1));
     network.until_settled();
     network.move_all(1, 3);
     network.until_settled();
