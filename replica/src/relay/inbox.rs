@@ -5,7 +5,7 @@ use std::sync::Arc;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Directory, Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
 use witan_types::block::MAX_ENVELOPES;
-use witan_types::{Contents, Envelope, Epoch, GroupId, codec::encoded_length};
+use witan_types::{Contents, Envelope, Epoch, GroupId, Height, codec::encoded_length};
 
 /// Maximum number of inbox envelopes per source group. The source retransmits any that are dropped.
 const MAX_WAITING: usize = 256;
@@ -18,9 +18,9 @@ pub(crate) struct Inbox {
     waiting: BTreeMap<GroupId, BTreeMap<u64, Waiting>>,
     /// Groups that resent consumed messages, and so have missed the acknowledgement.
     missed_acks: BTreeSet<GroupId>,
-    /// Shards whose envelopes have shown a loss, each with the envelope's epoch. A broken channel's envelopes stay
-    /// unacknowledged, so their retransmission restores this after a restart.
-    losses: BTreeMap<GroupId, Epoch>,
+    /// Shards whose envelopes have shown a loss, each with the envelope's epoch and this ledger's height at the first.
+    /// A broken channel's envelopes stay unacknowledged, so their retransmission restores this after a restart.
+    losses: BTreeMap<GroupId, (Epoch, Height)>,
 }
 
 /// An inbox entry.
@@ -39,7 +39,8 @@ impl Inbox {
     pub(crate) fn insert<S: Store>(&mut self, envelope: Arc<Envelope>, ledger: &Ledger<S>) {
         let (source, first) = (envelope.source(), envelope.contents.first);
         if ledger.shows_loss(&envelope) {
-            self.losses.insert(source, envelope.seal.outcome.epoch);
+            let height = self.losses.get(&source).map_or(ledger.tip().height, |(_, height)| *height);
+            self.losses.insert(source, (envelope.seal.outcome.epoch, height));
             // Below protocol version 7, execution would skip its first messages and carry on.
             if first < ledger.consumed(source) {
                 return;
@@ -68,7 +69,7 @@ impl Inbox {
 
     /// Drops the envelopes that the latest block made stale.
     pub(crate) fn on_executed<S: Store>(&mut self, ledger: &Ledger<S>) {
-        self.losses.retain(|source, epoch| !ledger.is_repaired(*source, *epoch));
+        self.losses.retain(|source, (epoch, _)| !ledger.is_repaired(*source, *epoch));
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| is_useful(&waiting.envelope, ledger));
         }
@@ -77,7 +78,7 @@ impl Inbox {
     /// Drops the envelopes of blocks that a recovery has dropped.
     pub(crate) fn on_directory(&mut self, directory: &Directory) {
         // A later recovery may have kept the missing blocks. If not, its envelopes show the loss again.
-        self.losses.retain(|source, epoch| directory.recoveries(*source, *epoch).next().is_none());
+        self.losses.retain(|source, (epoch, _)| directory.recoveries(*source, *epoch).next().is_none());
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| !directory.is_dropped(&waiting.envelope.seal.outcome));
         }
@@ -98,10 +99,12 @@ impl Inbox {
         highest
     }
 
-    /// The shards whose channels with this one a recovery has broken.
-    pub(crate) fn broken_channels(&self, directory: &Directory) -> Vec<GroupId> {
+    /// The shards whose channels with this one a recovery has broken. Blocks above `sealed` are no evidence, because
+    /// this shard's own recovery may still drop them.
+    pub(crate) fn broken_channels(&self, directory: &Directory, sealed: Height) -> Vec<GroupId> {
         let was_recovered = |shard: &GroupId| directory.recoveries(*shard, Epoch(0)).next().is_some();
-        self.losses.keys().copied().filter(was_recovered).collect()
+        let certain = self.losses.iter().filter(|(_, (_, height))| *height <= sealed);
+        certain.map(|(shard, _)| *shard).filter(was_recovered).collect()
     }
 
     /// Removes and returns the groups that have missed an acknowledgement.
