@@ -9,6 +9,13 @@ fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
     assert!(reports.iter().any(|it| it.reads.mirrored_changes > 0));
 }
 
+/// In seed 341, old signing markers keep most founders of a shard from voting. In seed 397, a member returns with an
+/// unsealed block that depends on a dropped one.
+#[test]
+fn rare_aftermaths_of_a_recovery_end_well() {
+    hold_every_promise([341, 397].map(Scenario::of_any_shape).into());
+}
+
 #[test]
 fn a_mutant_that_trusts_a_stale_copy_of_another_shard_is_caught() {
     let report = first_violation("a recovery without witnesses", 61, |seed| {

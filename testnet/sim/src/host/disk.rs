@@ -432,9 +432,11 @@ impl Disk {
         let (behaviour, delete_percent, witnesses) =
             (self.behaviour, self.delete_percent, LogWitnesses { ledger: 0, marker });
         let stored_logs = std::mem::take(&mut self.stored_logs);
-        let lost_logs =
-            stored_logs.iter().copied().chain(self.log_id()).chain(self.lost_logs.drain(..)).collect();
         let marker_epoch = self.marker_epoch.filter(|_| marker.is_some() && marker == self.marker());
+        // A marker without foundings applies to any shard with this number, so the node cannot be a founder again.
+        let of_founder = (marker.is_some() && marker_epoch.is_none()).then_some(LogId::GENESIS);
+        let erased = stored_logs.iter().copied().chain(self.log_id()).chain(of_founder);
+        let lost_logs = erased.chain(self.lost_logs.drain(..)).collect();
         *self = Disk {
             behaviour,
             delete_percent,
