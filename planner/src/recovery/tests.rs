@@ -110,8 +110,11 @@ fn a_missing_node_or_group_needs_force() {
     assert!(matches!(recover_all(&network.0, &silent), Err(Refusal::Incomplete(_))));
     network.latest(TWO).for_each(|it| it.replica = None);
     assert!(matches!(next(&network), Err(Refusal::Incomplete(_))));
-    assert!(says(&planned(recover_all(&network.0, &Request { force: true, ..silent })), "for good"));
-    assert!(!says(&planned(recover_all(&halved().0, &request())), "for good"));
+    assert!(says(
+        &planned(recover_all(&network.0, &Request { force: true, ..silent })),
+        "witan chain repair"
+    ));
+    assert!(!says(&planned(recover_all(&halved().0, &request())), "witan chain repair"));
     assert_eq!(recover_all(&[], &request()), Err(Refusal::NoHost(ROOT)));
 }
 
