@@ -10,10 +10,10 @@ fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
 }
 
 /// In seed 341, old signing markers keep most founders of a shard from voting. In seed 397, a member returns with an
-/// unsealed block that depends on a dropped one.
+/// unsealed block that depends on a dropped one. In seed 735, a restored shard has no member left.
 #[test]
 fn rare_aftermaths_of_a_recovery_end_well() {
-    hold_every_promise([341, 397].map(Scenario::of_any_shape).into());
+    hold_every_promise([341, 397, 735].map(Scenario::of_any_shape).into());
 }
 
 #[test]

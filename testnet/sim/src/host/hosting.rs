@@ -15,7 +15,9 @@ impl World {
     /// Whether a node follows all shards. The last one is configured to, and others do if no shard needs them.
     fn follows_all(&self, at: usize, directory: &Directory) -> bool {
         let id = self.scenario.node_id(at);
-        at + 1 == self.nodes.len() || !directory.shards().any(|group| directory.hosts(group).contains(&id))
+        at + 1 == self.nodes.len()
+            || self.recoveries.full_hosts.contains(&at)
+            || !directory.shards().any(|group| directory.hosts(group).contains(&id))
     }
 
     /// Selects the groups that a starting node hosts.

@@ -71,6 +71,8 @@ pub(crate) struct Recoveries {
     pub(crate) keys: Vec<Vec<SecretKey>>,
     /// The nodes that stay down until the recovery is over.
     pub(crate) absent: BTreeSet<usize>,
+    /// The nodes that operators have set to follow all shards, because some shard had no host left.
+    pub(crate) full_hosts: BTreeSet<usize>,
     /// The nodes that missed a recovery with their data intact, until they have caught up.
     pub(crate) stale: BTreeSet<usize>,
     pub(crate) had_stale_node: bool,

@@ -317,6 +317,18 @@ impl World {
                 let backup = self.draw_backup().ok_or_else(|| stalled("no backup is left".into()))?;
                 *outage = self.restore_network(&backup, Keeps::Markers);
             }
+            // As docs/recovery.md says, if a restored shard has no member left.
+            Refusal::Incomplete(_)
+                if self.present().iter().any(|at| !self.recoveries.full_hosts.contains(at)) =>
+            {
+                for at in self.present() {
+                    if self.recoveries.full_hosts.insert(at) && self.node(at).process.is_some() {
+                        self.crash(at);
+                    }
+                }
+                self.restart_stopped();
+                outage.survey_us = self.paced_us() + REACTION_US;
+            }
             _ => return Err(stalled(format!("the planner finds no way out: {refusal}"))),
         }
         Ok(())
