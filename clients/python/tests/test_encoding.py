@@ -96,7 +96,7 @@ class EncodingTest(unittest.TestCase):
             (
                 "action-repair-channels",
                 ACTION,
-                ("repairChannels", {"group": 1, "other": 2, "outgoing": 3, "incoming": 4, "commits": [b"\x07" * 32]}),
+                ("repairChannels", {"group": 1, "other": 2, "outgoing": 3, "incoming": 4, "commits": (b"\x07" * 32,)}),
             ),
             ("action-open-prefix", ACTION, ("openPrefix", {"prefix": b"app/"})),
         ]:
