@@ -10,10 +10,11 @@ fn networks_of_any_shape_keep_their_mirrors_true_and_recover() {
 }
 
 /// In seed 341, old signing markers keep most founders of a shard from voting. In seed 397, a member returns with an
-/// unsealed block that depends on a dropped one. In seed 735, a restored shard has no member left.
+/// unsealed block that depends on a dropped one. In seed 735, a restored shard has no member left. In seed 774, a node
+/// starts with a shard that a recovery is about to drop.
 #[test]
 fn rare_aftermaths_of_a_recovery_end_well() {
-    hold_every_promise([341, 397, 735].map(Scenario::of_any_shape).into());
+    hold_every_promise([341, 397, 735, 774].map(Scenario::of_any_shape).into());
 }
 
 #[test]

@@ -24,10 +24,13 @@ impl World {
     pub(super) fn select_groups(&mut self, at: usize, directory: &Directory) {
         let (id, follows_all) = (self.scenario.node_id(at), self.follows_all(at, directory));
         let shards = directory.shards().filter(|group| follows_all || directory.hosts(*group).contains(&id));
+        // A shard that a recovery has dropped is not opened, so it must stay dormant until its number is reused.
+        let shards: Vec<GroupId> = shards.filter(|group| self.directory.group(*group).is_some()).collect();
         let node = self.node(at);
         node.dormant.append(&mut node.groups);
-        node.groups
-            .extend(shards.chain([GroupId::ROOT]).filter_map(|group| node.dormant.remove_entry(&group)));
+        node.groups.extend(
+            shards.into_iter().chain([GroupId::ROOT]).filter_map(|group| node.dormant.remove_entry(&group)),
+        );
     }
 
     /// Opens the shards that a running node joins, and the added ones that it follows.
