@@ -13,6 +13,7 @@
 //!
 //! `rpc/examples/hello.rs` is a whole program that signs, submits, reads and follows.
 
+mod bounds;
 mod contracts;
 mod endpoint;
 mod failure;

@@ -1,5 +1,6 @@
 //! Translation of transport errors into messages that name the cause and the fix.
 
+use super::bounds::Refused;
 use super::endpoint::Endpoint;
 use super::{ClientError, redact_url, tls};
 use crate::error::{ErrorView, RpcError};
@@ -20,6 +21,9 @@ const TRY_HTTPS: &str = "if this port expects TLS, use https://";
 
 /// Translates the error of a call.
 pub(super) fn of_call(error: TransportError, method: &'static str, endpoint: &Endpoint) -> ClientError {
+    if let Some(refused) = Refused::behind(&error) {
+        return ClientError::Answer { method, why: refused.to_string() };
+    }
     match error {
         TransportError::Call(object) => ErrorView::from(&object).into(),
         TransportError::ParseError(error) => ClientError::Answer { method, why: excerpt(error) },

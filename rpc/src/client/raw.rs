@@ -1,7 +1,6 @@
 //! Calls as JSON text. The transports handle only this form, so that they are compiled once instead of once per method.
 
 use super::{Answer, ClientError};
-use crate::any_json::bounded;
 use crate::method::Method;
 use jsonrpsee::core::traits::ToRpcParams;
 use serde_json::value::{RawValue, to_raw_value};
@@ -28,7 +27,7 @@ impl ToRpcParams for Parameters {
 
 /// Gives the result of a [`Call`] its type.
 pub(super) fn decode<M: Method>(result: Answer<Box<RawValue>>) -> Answer<M::Answer> {
-    bounded(result?.get()).and_then(M::decode_answer).map_err(|error| invalid(M::NAME, &error))
+    M::decode_answer(result?.get()).map_err(|error| invalid(M::NAME, &error))
 }
 
 pub(super) fn invalid(method: &'static str, error: &serde_json::Error) -> ClientError {

@@ -1,9 +1,9 @@
 //! The typed client of subscriptions, over WebSocket.
 
+use super::bounds::Refused;
 use super::raw::{self, Call, Parameters};
 use super::transport::Connector;
 use super::{Answer, ClientError, ClientOptions, failure};
-use crate::any_json::bounded;
 use crate::error::{ErrorView, RpcError};
 use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
@@ -250,6 +250,17 @@ impl Subscriber {
         Ok(positions)
     }
 
+    /// The error of a subscription whose connection has closed.
+    async fn disconnection(&self, method: &'static str) -> ClientError {
+        let closed = self.socket.try_lock().ok().and_then(|it| it.clone()).filter(|it| !it.is_connected());
+        if let Some(socket) = closed
+            && let Some(refused) = Refused::behind(&socket.on_disconnect().await)
+        {
+            return ClientError::Answer { method, why: refused.to_string() };
+        }
+        self.connector.endpoint.error("the connection was lost")
+    }
+
     async fn next_block(&self, group: GroupId) -> Answer<Position> {
         let (at, txs) = (Some(At::Latest), Some(TransactionDetail::None));
         let newest = self.call(&GetBlock { group, at, txs, encoding: None }).await?;
@@ -444,7 +455,7 @@ impl<S: Follow> Following<S> {
     /// Handles one notification, and returns it if it is an event.
     async fn receive(&mut self) -> Answer<Option<S::News>> {
         let Some(stream) = &mut self.stream else { return Ok(None) };
-        let parse = |json: Box<RawValue>| serde_json::from_str(bounded(json.get())?);
+        let parse = |json: Box<RawValue>| serde_json::from_str(json.get());
         match stream.next().await.map(|json| json.and_then(parse)) {
             Some(Ok(notification)) => self.take(notification),
             Some(Err(error)) => {
@@ -453,7 +464,7 @@ impl<S: Follow> Following<S> {
             }
             None => match self.stream.take().and_then(|stream| stream.close_reason()) {
                 Some(SubscriptionCloseReason::Lagged) => Ok(None),
-                _ => Err(self.subscriber.connector.endpoint.error("the connection was lost")),
+                _ => Err(self.subscriber.disconnection(S::NAME).await),
             },
         }
     }

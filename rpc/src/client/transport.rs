@@ -1,11 +1,13 @@
 //! HTTP and WebSocket connections to one endpoint. Redirects are never followed, so credentials go to no other host.
 
+use super::bounds::Bounded;
 use super::endpoint::Endpoint;
 use super::failure::{self, is_wrong_path};
 use super::raw::{Call, Parameters};
 use super::{Answer, ClientOptions, MAX_BYTES, TrustRoots};
 use jsonrpsee::core::client::{ClientT as _, Error as TransportError};
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
+use jsonrpsee_client_transport::ws::WsTransportClientBuilder;
+use jsonrpsee_http_client::{HttpBackend, HttpClientBuilder, RpcLogger, RpcService};
 use jsonrpsee_ws_client::{PingConfig, WsClient, WsClientBuilder};
 use rustls::pki_types::ServerName;
 use serde_json::value::RawValue;
@@ -13,12 +15,16 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tower::ServiceBuilder;
 use url::{Position, Url};
 
 /// The time limit for opening a WebSocket, including name resolution and TLS.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+type HttpClient = jsonrpsee_http_client::HttpClient<RpcLogger<RpcService<Bounded<HttpBackend>>>>;
 
 /// An endpoint with the settings for connecting to it.
 #[derive(Clone, Debug)]
@@ -43,6 +49,7 @@ impl Connector {
             builder = builder.with_custom_cert_store(rustls::ClientConfig::clone(config));
         }
         let builder = builder.set_headers(self.endpoint.headers.clone());
+        let builder = builder.set_http_middleware(ServiceBuilder::new().layer_fn(Bounded));
         let client = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES).build(url);
         client.map_err(|error| self.endpoint.error(error.to_string()))
     }
@@ -75,16 +82,27 @@ impl Connector {
         let port = url.port_or_known_default().unwrap_or_default();
         let stream = TcpStream::connect((host, port)).await.map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;
-        let builder = WsClientBuilder::new().request_timeout(self.timeout).enable_ws_ping(PingConfig::new());
-        let builder = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES);
-        let builder = builder.set_headers(self.endpoint.headers.clone());
         let target = &url[Position::BeforeHost..];
         let Some(TrustRoots(config)) = &self.roots else {
-            return builder.build_with_stream(format!("ws://{target}"), stream).await;
+            return self.upgrade(&format!("ws://{target}"), stream).await;
         };
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other).map_err(failed)?;
         let stream = TlsConnector::from(Arc::clone(config)).connect(name, stream).await.map_err(failed)?;
-        builder.build_with_stream(format!("wss://{target}"), stream).await
+        self.upgrade(&format!("wss://{target}"), stream).await
+    }
+
+    async fn upgrade(
+        &self,
+        url: &str,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    ) -> Result<WsClient, TransportError> {
+        let url = Url::parse(url).map_err(|error| TransportError::Transport(error.into()))?;
+        let builder = WsTransportClientBuilder::default().set_headers(self.endpoint.headers.clone());
+        let builder = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES);
+        let opened = builder.build_with_stream(url, stream).await;
+        let (sender, receiver) = opened.map_err(|error| TransportError::Transport(error.into()))?;
+        let builder = WsClientBuilder::new().request_timeout(self.timeout).enable_ws_ping(PingConfig::new());
+        Ok(builder.build_with_transport(sender, Bounded(receiver)))
     }
 }
 

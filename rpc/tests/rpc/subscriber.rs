@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use soketto::handshake::{Server, server::Response};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
 use witan_rpc::subscriptions::SubscribeState;
@@ -145,4 +146,32 @@ async fn a_notification_of_too_many_tokens_is_not_parsed() {
     script.tell("wide", json!({"seq": 2, "type": "end", "more": vec![json!({}); 20_000]})).await;
     let error = changes.next().await.unwrap_err().to_string();
     assert!(error.contains("too many values"), "{error}");
+}
+
+#[tokio::test]
+async fn an_id_of_too_many_tokens_is_not_parsed_on_either_transport() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let response = json!({"jsonrpc": "2.0", "id": vec![json!({}); 20_000], "result": 0});
+
+    let (client, body) = (Client::new(&url).unwrap(), response.to_string());
+    let respond = async {
+        let mut stream = listener.accept().await.unwrap().0;
+        stream.read_u8().await.unwrap();
+        let text = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(text.as_bytes()).await.unwrap();
+        stream
+    };
+    let over_http = tokio::join!(client.health(), respond).0.unwrap_err();
+
+    let (subscriber, mut script) = tokio::join!(Subscriber::connect(&url), Script::accept(&listener));
+    let subscriber = subscriber.unwrap();
+    let (mut changes, _) = tokio::join!(follow(&subscriber, "0x".into()), script.subscription("wide"));
+    script.send(response).await;
+    for error in [over_http, changes.next().await.unwrap_err()] {
+        assert!(
+            matches!(&error, ClientError::Answer { why, .. } if why.contains("too many values")),
+            "{error}"
+        );
+    }
 }
