@@ -276,6 +276,7 @@ impl<S: Store> Pipeline<S> {
         let group = self.cx.members.instance().group;
         let is_dropped = self.cx.directory.is_dropped(&envelope.seal.outcome);
         if envelope.contents.destination == group && envelope.source() != group && !is_dropped {
+            self.inbox.losses.check(envelope.source(), &self.cx.directory, &self.cx.ledger);
             self.inbox.insert(envelope, &self.cx.ledger);
         }
     }
@@ -456,6 +457,9 @@ impl<S: Store> Pipeline<S> {
         self.batches.on_heartbeat(&self.cx, step, &mut self.pool);
         self.execute_decided(step);
         self.outbox.retransmit(&self.cx.ledger, step, &self.inbox.take_missed_acks());
+        for shard in self.cx.directory.shards() {
+            self.inbox.losses.check(shard, &self.cx.directory, &self.cx.ledger);
+        }
         step.effects.timers.push((Timer::Heartbeat, HEARTBEAT));
         self.send_heartbeats(step);
         self.block_fetcher.on_heartbeat(self.cx.ledger.tip().height, self.sealed());

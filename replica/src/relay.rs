@@ -8,6 +8,7 @@
 
 mod inbox;
 mod logged;
+mod losses;
 mod outbox;
 mod routes;
 

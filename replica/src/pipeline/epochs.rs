@@ -110,11 +110,7 @@ impl<S: Store> Pipeline<S> {
 
     /// The shards whose channels with this one need a repair. An abandoned ledger is no evidence of that.
     pub(crate) fn broken_channels(&self) -> Vec<GroupId> {
-        if self.abandoned.is_some() {
-            Vec::new()
-        } else {
-            self.inbox.broken_channels(&self.cx.directory, self.sealed())
-        }
+        if self.abandoned.is_some() { Vec::new() } else { self.inbox.losses.broken_channels(self.sealed()) }
     }
 
     /// For each source group, the highest `count` of an envelope that this group may still execute.

@@ -1,11 +1,12 @@
 //! Incoming envelopes that wait for a block.
 
+use super::losses::Losses;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Directory, Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
 use witan_types::block::MAX_ENVELOPES;
-use witan_types::{Contents, Envelope, Epoch, GroupId, Height, codec::encoded_length};
+use witan_types::{Contents, Envelope, GroupId, codec::encoded_length};
 
 /// Maximum number of inbox envelopes per source group. The source retransmits any that are dropped.
 const MAX_WAITING: usize = 256;
@@ -18,9 +19,7 @@ pub(crate) struct Inbox {
     waiting: BTreeMap<GroupId, BTreeMap<u64, Waiting>>,
     /// Groups that resent consumed messages, and so have missed the acknowledgement.
     missed_acks: BTreeSet<GroupId>,
-    /// Shards whose envelopes have shown a loss, each with the envelope's epoch and this ledger's height at the first.
-    /// A broken channel's envelopes stay unacknowledged, so their retransmission restores this after a restart.
-    losses: BTreeMap<GroupId, (Epoch, Height)>,
+    pub(crate) losses: Losses,
 }
 
 /// An inbox entry.
@@ -35,16 +34,11 @@ struct Waiting {
 type Cursors = BTreeMap<GroupId, u64>;
 
 impl Inbox {
-    /// Adds an envelope unless it is stale. On overflow, drops the envelopes with the highest offsets.
+    /// Adds an envelope unless it is stale or shows a loss. On overflow, drops the envelopes with the highest offsets.
     pub(crate) fn insert<S: Store>(&mut self, envelope: Arc<Envelope>, ledger: &Ledger<S>) {
         let (source, first) = (envelope.source(), envelope.contents.first);
-        if ledger.shows_loss(&envelope) {
-            let height = self.losses.get(&source).map_or(ledger.tip().height, |(_, height)| *height);
-            self.losses.insert(source, (envelope.seal.outcome.epoch, height));
-            // Below protocol version 7, execution would skip its first messages and carry on.
-            if first < ledger.consumed(source) {
-                return;
-            }
+        if self.losses.observe(&envelope, ledger) {
+            return;
         }
         if !is_useful(&envelope, ledger) {
             if !envelope.contents.messages.is_empty() {
@@ -67,18 +61,19 @@ impl Inbox {
         }
     }
 
-    /// Drops the envelopes that the latest block made stale.
+    /// Drops the envelopes that the latest block made stale, or that contradict it.
     pub(crate) fn on_executed<S: Store>(&mut self, ledger: &Ledger<S>) {
-        self.losses.retain(|source, (epoch, _)| !ledger.is_repaired(*source, *epoch));
+        self.losses.on_executed(ledger);
         for waiting in self.waiting.values_mut() {
-            waiting.retain(|_, waiting| is_useful(&waiting.envelope, ledger));
+            waiting.retain(|_, it| {
+                is_useful(&it.envelope, ledger) && !self.losses.observe(&it.envelope, ledger)
+            });
         }
     }
 
     /// Drops the envelopes of blocks that a recovery has dropped.
     pub(crate) fn on_directory(&mut self, directory: &Directory) {
-        // A later recovery may have kept the missing blocks. If not, its envelopes show the loss again.
-        self.losses.retain(|source, (epoch, _)| directory.recoveries(*source, *epoch).next().is_none());
+        self.losses.on_directory(directory);
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| !directory.is_dropped(&waiting.envelope.seal.outcome));
         }
@@ -97,14 +92,6 @@ impl Inbox {
             *entry = count(&envelope.contents).max(*entry);
         }
         highest
-    }
-
-    /// The shards whose channels with this one a recovery has broken. Blocks above `sealed` are no evidence, because
-    /// this shard's own recovery may still drop them.
-    pub(crate) fn broken_channels(&self, directory: &Directory, sealed: Height) -> Vec<GroupId> {
-        let was_recovered = |shard: &GroupId| directory.recoveries(*shard, Epoch(0)).next().is_some();
-        let certain = self.losses.iter().filter(|(_, (_, height))| *height <= sealed);
-        certain.map(|(shard, _)| *shard).filter(was_recovered).collect()
     }
 
     /// Removes and returns the groups that have missed an acknowledgement.

@@ -1,15 +1,15 @@
 use super::*;
 use witan_ledger::MemoryStore;
+use witan_types::generation::first_epoch;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
-    BlockId, ChainId, Contents, EngineKind, Epoch, Genesis, Hash, NodeId, Outcome, PublicKey,
-    QuorumSignatures, Seal, merkle_list,
+    Account, Batch, Block, BlockId, ChainId, Contents, EngineKind, Epoch, Genesis, Hash, Header, Height,
+    NodeId, Op, Outcome, Payload, PublicKey, QuorumSignatures, Seal, SecretKey, Transaction, merkle_list,
 };
 
-/// A ledger of group 1 that has consumed no messages.
-fn ledger() -> Ledger<MemoryStore> {
+fn genesis() -> Genesis {
     let group = |id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff);
-    let genesis = Genesis {
+    Genesis {
         name: "test".into(),
         time_ms: 1,
         devnet: true,
@@ -24,8 +24,12 @@ fn ledger() -> Ledger<MemoryStore> {
         groups: (0..4).map(group).collect(),
         balances: Vec::new(),
         parameters: Parameters::default(),
-    };
-    Ledger::open(MemoryStore::default(), &genesis, GroupId(1)).unwrap().0
+    }
+}
+
+/// A ledger of group 1 that has consumed no messages.
+fn ledger() -> Ledger<MemoryStore> {
+    Ledger::open(MemoryStore::default(), &genesis(), GroupId(1)).unwrap().0
 }
 
 /// An envelope of a group with this many messages of this many bytes each, starting at offset `first`.
@@ -135,4 +139,136 @@ fn an_envelope_is_selected_if_the_cursor_is_in_its_middle() {
     }
     let from = |cursor| offsets(&inbox.select([(GroupId(2), cursor)].into(), 0));
     assert_eq!([from(2), from(5), from(6)], [vec![(2, 0), (2, 3)], vec![(2, 3)], vec![]]);
+}
+
+/// An envelope of group 2 with one message, which acknowledges one.
+fn acknowledging(first: u64) -> Arc<Envelope> {
+    let mut envelope = envelope(2, first, 1, 10);
+    Arc::make_mut(&mut envelope).contents.consumed = 1;
+    envelope
+}
+
+/// Shard 1 at protocol version 1, which has sent the recovered shard 2 a prepare.
+struct Shard {
+    inbox: Inbox,
+    ledger: Ledger<MemoryStore>,
+}
+
+impl Shard {
+    fn new() -> Shard {
+        let (mut ledger, first) = Ledger::open(MemoryStore::default(), &genesis(), GroupId(1)).unwrap();
+        ledger.store_mut().apply(&first.unwrap());
+        let put_in = |group| {
+            let mut keys = (0..).map(|index| witan_types::Key(format!("k{index}").into_bytes()));
+            let key = keys.find(|key| ledger.directory().slots().owner(key) == GroupId(group)).unwrap();
+            Op::Put { key, value: Vec::new() }
+        };
+        let key = SecretKey::from_seed([1; 32]);
+        let (chain, signer, ops) = (ledger.tip().chain, Account(key.public()), vec![put_in(1), put_in(2)]);
+        let transaction =
+            Transaction { chain, signer, salt: 0, expires_at_ms: 1_000, checks: Vec::new(), ops };
+        let mut shard = Shard { inbox: Inbox::default(), ledger };
+        shard.check(Height::MAX, Epoch(2));
+        shard.execute(Payload { batches: vec![Batch::of([transaction.sign(&key)])], envelopes: Vec::new() });
+        shard.seal();
+        shard
+    }
+
+    /// Checks the channel after a recovery that kept the blocks of shard 2 up to `base`.
+    fn check(&mut self, base: Height, epoch: Epoch) {
+        let is_dropped = |it: &Outcome| it.epoch < epoch && it.height > base;
+        self.inbox.losses.check_recovered(GroupId(2), epoch, &self.ledger, &is_dropped);
+    }
+
+    fn execute(&mut self, payload: Payload) {
+        let tip = self.ledger.tip().clone();
+        let header = Header { height: tip.height + 1, parent: tip.id(), time_ms: tip.time_ms + 1, ..tip };
+        let commit = self.ledger.execute(Arc::new(Block { header, payload })).commit;
+        self.ledger.store_mut().apply(&commit);
+        self.inbox.on_executed(&self.ledger);
+    }
+
+    fn consume(&mut self, envelope: &Envelope) {
+        self.execute(Payload { batches: Vec::new(), envelopes: vec![envelope.clone()] });
+    }
+
+    fn seal(&mut self) {
+        let outcome = self.ledger.store().outcome(self.ledger.tip().height).unwrap();
+        self.ledger.store_mut().put_seal(Seal { outcome, signatures: QuorumSignatures::default() });
+    }
+
+    fn receive(&mut self, envelope: Arc<Envelope>) {
+        self.inbox.insert(envelope, &self.ledger);
+    }
+
+    fn reports_loss(&self) -> bool {
+        self.inbox.losses.broken_channels(self.ledger.store().sealed_tip()) == [GroupId(2)]
+    }
+
+    fn proposed(&self) -> Vec<(u32, u64)> {
+        offsets(&self.inbox.envelopes(&self.ledger, std::iter::empty()))
+    }
+}
+
+#[test]
+fn a_retracted_acknowledgement_stops_its_channel_even_if_it_arrived_early() {
+    let mut shard = Shard::new();
+    shard.receive(envelope(2, 1, 1, 10));
+    shard.consume(&acknowledging(0));
+    shard.seal();
+    assert_eq!((shard.reports_loss(), shard.proposed()), (true, vec![]));
+    shard.receive(envelope(2, 1, 1, 10));
+    assert_eq!(shard.proposed(), []);
+}
+
+#[test]
+fn an_acknowledgement_that_a_faulty_leader_included_early_is_no_loss() {
+    let mut shard = Shard::new();
+    shard.consume(&acknowledging(1));
+    shard.seal();
+    shard.receive(envelope(2, 0, 1, 10));
+    assert!(shard.reports_loss());
+    shard.receive(acknowledging(1));
+    assert!(!shard.reports_loss());
+    shard.receive(envelope(2, 0, 1, 10));
+    assert_eq!((shard.reports_loss(), shard.proposed()), (false, vec![(2, 0), (2, 1)]));
+}
+
+#[test]
+fn a_reused_position_is_reported_only_if_a_sealed_block_consumed_it() {
+    for (position, is_sealed) in [(0, true), (1, false)] {
+        let mut shard = Shard::new();
+        shard.consume(&envelope(2, 0, 1, 10));
+        shard.seal();
+        shard.consume(&envelope(2, 1, 1, 10));
+        let mut reusing = envelope(2, position, 1, 10);
+        Arc::make_mut(&mut reusing).seal.outcome.epoch = Epoch(2);
+        shard.receive(reusing);
+        assert_eq!(shard.reports_loss(), is_sealed);
+    }
+}
+
+/// The old acknowledgement deletes the recovered shard's new messages if it has sent as many as it lost.
+#[test]
+fn a_lost_message_is_found_after_a_restart_without_any_envelope() {
+    for (base, epoch, is_lost) in [(1, Epoch(2), true), (1, first_epoch(1), true), (2, first_epoch(1), false)]
+    {
+        let mut shard = Shard::new();
+        // The first message is repeated, so that an idle block acknowledges both much later.
+        for first in [0, 1].into_iter().chain([0; 40]) {
+            shard.consume(&envelope(2, first, 1, 10));
+            shard.seal();
+        }
+        shard.execute(Payload::default());
+        shard.inbox = Inbox::default();
+        shard.check(base, epoch);
+        assert!(!shard.reports_loss(), "each step of the search is bounded");
+        shard.check(base, epoch);
+        assert_eq!(shard.reports_loss(), is_lost);
+
+        let mut without_opening = envelope(2, 2, 1, 10);
+        Arc::make_mut(&mut without_opening).seal.outcome.epoch = epoch;
+        shard.receive(without_opening);
+        assert_eq!((shard.reports_loss(), shard.proposed().is_empty()), (is_lost, is_lost));
+    }
 }
