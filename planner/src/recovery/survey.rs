@@ -80,7 +80,7 @@ impl<'a> Survey<'a> {
                     true => format!(
                         "the responding hosts of group {id} may hold blocks that a recovery discarded"
                     ),
-                    false => format!("no responding node hosts group {id}"),
+                    false => format!("no responding node hosts group {id} (one that restored it needs `node.follow = \"all\"`)"),
                 })
             }
             names => Some(format!("no response from {}", names.join(", "))),

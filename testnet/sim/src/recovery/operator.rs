@@ -318,8 +318,9 @@ impl World {
                 *outage = self.restore_network(&backup, Keeps::Markers);
             }
             // As docs/recovery.md says, if a restored shard has no member left.
-            Refusal::Incomplete(_)
-                if self.present().iter().any(|at| !self.recoveries.full_hosts.contains(at)) =>
+            Refusal::Incomplete(ref gap)
+                if gap.contains("node.follow")
+                    && self.present().iter().any(|at| !self.recoveries.full_hosts.contains(at)) =>
             {
                 for at in self.present() {
                     if self.recoveries.full_hosts.insert(at) && self.node(at).process.is_some() {
