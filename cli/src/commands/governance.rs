@@ -33,7 +33,7 @@ pub(super) struct Options {
     /// Only print the plan
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Accept a plan that lowers a group's fault tolerance or pauses it, or a recovery that cannot be fully checked
+    /// Accept a plan that lowers a group's fault tolerance or pauses it, or a recovery or repair that cannot be fully checked
     #[arg(long)]
     pub(super) force: bool,
     /// Time to wait for a local network to apply the change

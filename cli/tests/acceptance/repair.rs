@@ -43,6 +43,14 @@ async fn consumed(testnet: &Testnet) -> u64 {
     channels.iter().find(|it| it.group == GroupId(2)).unwrap().consumed
 }
 
+async fn until_n0_is_current(testnet: &Testnet) {
+    until("n0 has caught up", async || {
+        let view = testnet.client("n0").membership().await?;
+        require(view.groups.iter().flat_map(|it| &it.hosted).all(|it| it.has_quorum && it.is_current), ())
+    })
+    .await;
+}
+
 async fn until_reported(testnet: &Testnet, is_broken: bool) {
     until("the health of the channel is reported", async || {
         let warnings = testnet.client("n1").health().await?.warnings;
@@ -71,13 +79,20 @@ fn channels_that_a_forced_recovery_has_broken_are_reported_until_operators_repai
 
         start(testnet, "n1").await;
         until_reported(testnet, true).await;
-        testnet.network.stop("n1").await.unwrap();
+        // The report survives a restart even if the recovered shard sends nothing.
+        for name in ["n0", "n1"] {
+            testnet.network.stop(name).await.unwrap();
+        }
         start(testnet, "n1").await;
         until_reported(testnet, true).await;
+        start(testnet, "n0").await;
+        until_n0_is_current(testnet).await;
         let summary = json(testnet, "explain").await["summary"].to_string();
         assert!(summary.contains("between shards 1 and 2 are broken"), "{summary}");
         let checked = testnet.run(&["testnet", "check", "--no-write"]).await;
         assert!(checked.code == Some(3) && checked.stdout.contains("witan chain repair"), "{checked:?}");
+        let said = refusal(testnet, "chain recover --all").await;
+        assert!(said.contains("shard 2 has acted on blocks that the recovery of shard 1"), "{said}");
 
         let first = json(testnet, "chain repair --from 0").await;
         assert_eq!(
@@ -130,6 +145,15 @@ fn a_repair_applies_a_part_whose_lost_commit_has_reached_a_third_shard() {
             json(testnet, &format!("chain recover --group 1 --force --rpc {rpc} --from {operator}")).await;
         }
         until_reported(testnet, true).await;
+        until_n0_is_current(testnet).await;
+
+        let pair = format!(
+            "chain repair --shards 1,2 --dry-run --rpc {rpc},{}",
+            testnet.network.node("n1").unwrap().rpc
+        );
+        let said = refusal(testnet, &pair).await;
+        assert!(said.contains("shard 3 may have applied"), "{said}");
+        assert_eq!(json(testnet, &format!("{pair} --force")).await["inDoubt"][0]["fate"], "release");
 
         let report = json(testnet, "chain repair --shards 1,2").await;
         let fates: Vec<_> = report["inDoubt"].as_array().unwrap().iter().map(|it| &it["fate"]).collect();

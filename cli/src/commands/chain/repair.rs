@@ -12,9 +12,14 @@ use in_doubt::{Fate, InDoubt, Side};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
-use witan_rpc::ChannelView;
+use std::time::Duration;
+use witan_rpc::methods::ListMoves;
+use witan_rpc::{ChannelView, ShardState};
 use witan_types::action::MAX_REPAIR_COMMITS;
 use witan_types::{Action, GroupId, TxId};
+
+/// The time for a current copy to pass what another node has seen: two heartbeats.
+const LAG_TIME: Duration = Duration::from_secs(2);
 
 pub(super) const EXAMPLE: &str = "\
 Example:
@@ -65,7 +70,7 @@ struct Repaired {
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let nodes = Nodes::find(context)?;
     let earlier = survey(&nodes, context).await?;
-    let mut remaining = broken_pairs(&earlier, &survey(&nodes, context).await?);
+    let mut remaining = broken_pairs(&earlier, &nodes, context).await?;
     let Some(pair @ Pair(group, other)) = args.shards.or(remaining.first().copied()) else {
         if !args.apply.is_empty() {
             return Err(CliError::failed("no channel is broken, so --apply needs --shards"));
@@ -74,7 +79,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     };
     let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node, all: &earlier });
     let sides = [side(group)?, side(other)?];
-    let list = in_doubt::list(sides, &args.apply, args.options.timeout, context).await?;
+    let list = in_doubt::list(sides, &args.apply, &args.options, context).await?;
     let applies = list.items.iter().filter(|it| it.fate == Fate::Apply);
     let commits: Vec<TxId> = applies.map(|it| it.tx_id.0).take(MAX_REPAIR_COMMITS).collect();
     let reconnects = commits.len() < MAX_REPAIR_COMMITS;
@@ -113,21 +118,38 @@ async fn survey(nodes: &Nodes, context: &Context) -> Result<Vec<Node>, CliError>
     Ok(others)
 }
 
-/// The pairs that a node reports, or whose counts disagree. Below protocol version 7, a restart can clear a report.
-fn broken_pairs(earlier: &[Node], later: &[Node]) -> BTreeSet<Pair> {
-    let (mut pairs, mut channels) = (BTreeSet::new(), BTreeSet::new());
+/// The pairs that a node reports, or whose counts disagree. Damage under release 0.1.2 may go unreported.
+async fn broken_pairs(
+    earlier: &[Node],
+    nodes: &Nodes,
+    context: &Context,
+) -> Result<BTreeSet<Pair>, CliError> {
+    let Some(best) = earlier.last() else { return Ok(BTreeSet::new()) };
+    let (mut pairs, mut suspects) = (BTreeSet::new(), BTreeSet::new());
     for entry in earlier.iter().flat_map(|node| &node.view.groups) {
-        let Some(hosted) = &entry.hosted else { continue };
+        // A copy that is catching up may be between a loss and its repair.
+        let Some(hosted) = entry.hosted.as_ref().filter(|it| it.is_current) else { continue };
         pairs.extend(hosted.broken_channels.iter().map(|other| Pair::of(entry.group, *other)));
         if entry.generation > 0 || entry.recovered_at.is_some() {
-            let others = earlier.last().into_iter().flat_map(|best| &best.view.groups);
-            channels
-                .extend(others.map(|it| Pair::of(entry.group, it.group)).filter(|it| it.0 != GroupId::ROOT));
+            suspects.extend(best.view.groups.iter().map(|it| Pair::of(entry.group, it.group)));
         }
     }
-    let has_gap = |from, to| resume_positions(earlier, later, from, to).is_ok_and(|it| *it.start() > 0);
-    pairs.extend(channels.into_iter().filter(|it| has_gap(it.0, it.1) || has_gap(it.1, it.0)));
-    pairs
+    let has_gap = |&Pair(one, other): &Pair, later: &[Node]| {
+        [(one, other), (other, one)]
+            .into_iter()
+            .any(|(from, to)| resume_positions(earlier, later, from, to).is_ok_and(|it| *it.start() > 0))
+    };
+    suspects.retain(|it| it.0 != GroupId::ROOT && !pairs.contains(it) && has_gap(it, earlier));
+    if !suspects.is_empty() {
+        tokio::time::sleep(LAG_TIME).await;
+        let later = survey(nodes, context).await?;
+        // Closing a channel counts all its messages as acknowledged.
+        let mut closing = best.client.call(&ListMoves {}).await.map_err(failed)?.shards;
+        closing.retain(|it| matches!(it.stage, ShardState::Leaving | ShardState::Retired));
+        let is_open = |pair: &Pair| closing.iter().all(|it| it.group != pair.0 && it.group != pair.1);
+        pairs.extend(suspects.into_iter().filter(|it| is_open(it) && has_gap(it, &later)));
+    }
+    Ok(pairs)
 }
 
 /// Reports that nothing is broken, which only the hosts of all shards can tell.
@@ -180,22 +202,60 @@ async fn plan(
     Ok(approved.unwrap_or_else(|| action(*forth.start(), *back.start())))
 }
 
-/// The positions at which a channel can resume without losing a message. They start at 0 if its ends agree. Each end is
-/// compared with a later survey of the other, so that messages in flight do not look like a loss.
 fn resume_positions(
     earlier: &[Node],
     later: &[Node],
     from: GroupId,
     to: GroupId,
 ) -> Result<RangeInclusive<u64>, CliError> {
-    let count = |nodes: &[Node], shard: GroupId, other: GroupId, field: fn(&ChannelView) -> u64| {
-        let mut channels = host(nodes, shard)?.hosted(shard).into_iter().flat_map(|it| &it.channels);
-        Ok::<u64, CliError>(channels.find(|it| it.group == other).map_or(0, field))
-    };
-    let consumed = count(earlier, to, from, |it| it.sealed_consumed)?;
-    let acknowledged = count(earlier, from, to, |it| it.acknowledged)?;
-    let is_broken = consumed > count(later, from, to, |it| it.sent)?
-        || acknowledged > count(later, to, from, |it| it.consumed)?;
-    let highest = consumed.max(acknowledged);
-    Ok(if is_broken { highest..=highest } else { 0..=highest })
+    Ok(Counts::of(earlier, from, to)?.resume_positions(Counts::of(later, from, to)?))
+}
+
+/// The messages of one channel in one survey. The first two counts are the sender's, and the others the receiver's.
+#[derive(Clone, Copy)]
+struct Counts {
+    sent: u64,
+    acknowledged: u64,
+    consumed: u64,
+    sealed_consumed: u64,
+}
+
+impl Counts {
+    fn of(nodes: &[Node], from: GroupId, to: GroupId) -> Result<Counts, CliError> {
+        let count = |shard: GroupId, other: GroupId, field: fn(&ChannelView) -> u64| {
+            let mut channels = host(nodes, shard)?.hosted(shard).into_iter().flat_map(|it| &it.channels);
+            Ok::<u64, CliError>(channels.find(|it| it.group == other).map_or(0, field))
+        };
+        Ok(Counts {
+            sent: count(from, to, |it| it.sent)?,
+            acknowledged: count(from, to, |it| it.acknowledged)?,
+            consumed: count(to, from, |it| it.consumed)?,
+            sealed_consumed: count(to, from, |it| it.sealed_consumed)?,
+        })
+    }
+
+    /// The positions at which the channel can resume without losing a message. They start at 0 if its ends agree. Each end
+    /// is compared with a later survey of the other, so that messages in flight do not look like a loss.
+    fn resume_positions(self, later: Counts) -> RangeInclusive<u64> {
+        let is_broken = self.sealed_consumed > later.sent || self.acknowledged > later.consumed;
+        let highest = self.sealed_consumed.max(self.acknowledged);
+        if is_broken { highest..=highest } else { 0..=highest }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gap_at_either_end_counts_only_if_it_outlasts_a_survey() {
+        let intact = Counts { sent: 9, acknowledged: 5, consumed: 8, sealed_consumed: 7 };
+        let lost_messages = Counts { sent: 6, ..intact };
+        let lost_consumption = Counts { consumed: 4, sealed_consumed: 4, ..intact };
+        assert_eq!(intact.resume_positions(intact), 0..=7);
+        for (counts, position) in [(lost_messages, 7), (lost_consumption, 5)] {
+            assert_eq!(counts.resume_positions(counts), position..=position);
+            assert_eq!(counts.resume_positions(intact), 0..=position);
+        }
+    }
 }

@@ -211,7 +211,10 @@ fn describe_spares(group: GroupId, limited: bool, names: &str) -> String {
 
 fn describe_repair([group, other]: [GroupId; 2], [outgoing, incoming]: [u64; 2], commits: usize) -> String {
     let shards = format!("between shards {group} and {other}");
-    let repair = format!("repair the channels {shards} (skip to messages {outgoing} and {incoming})");
+    let repair = match (outgoing, incoming) {
+        (0, 0) => format!("repair the channels {shards}"),
+        _ => format!("repair the channels {shards} (skip to messages {outgoing} and {incoming})"),
+    };
     match commits {
         0 => repair,
         MAX_REPAIR_COMMITS => format!("apply {commits} of the prepared transactions {shards}"),

@@ -4,8 +4,12 @@ use super::{Session, Survey};
 use crate::commands::governance::{Report, Status, Waiting};
 use crate::error::CliError;
 use serde::Serialize;
+use std::time::Duration;
 use witan_planner::{Step, recover_all, stalled_groups};
 use witan_types::{Action, GroupId};
+
+/// The time within which a shard reports a broken channel: the evidence is retransmitted every four heartbeats.
+const REPORT_TIME: Duration = Duration::from_secs(6);
 
 #[derive(Serialize)]
 struct Outcome {
@@ -62,16 +66,48 @@ pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
         // An interrupted run may not have got this far.
         network.record_members(&survey.best.view)?;
     }
+    if matches!(status, Status::Unchanged | Status::InForce) && !session.request.force {
+        require_intact_channels(session, &survey)?;
+        if has_unchecked_channels(&steps, &survey) {
+            tokio::time::sleep(REPORT_TIME).await;
+            require_intact_channels(session, &session.survey().await?)?;
+        }
+    }
     let outcome = Outcome { status, steps, remaining: stalled_groups(&survey.reports) };
     session.context.output.result(&outcome, || outcome.describe(session));
     Ok(())
 }
 
+/// Whether a recovered shard runs beside another that this run has not recovered, and whose report may be outstanding.
+fn has_unchecked_channels(signed: &[Report], survey: &Survey) -> bool {
+    let shards = || survey.best.view.groups.iter().filter(|it| it.group != GroupId::ROOT);
+    shards().count() > 1
+        && shards().any(|it| it.generation > 0 || it.recovered_at.is_some())
+        && !shards().all(|it| has_recovered(signed, it.group))
+}
+
+/// Shards are recovered one at a time, so the members of one can return after another has dropped blocks that they acted on.
+fn require_intact_channels(session: &Session<'_>, survey: &Survey) -> Result<(), CliError> {
+    let mut copies = survey.nodes().flat_map(|node| &node.view.groups);
+    let broken = copies.find_map(|it| {
+        Some((it.group, *it.hosted.as_ref().filter(|copy| copy.is_current)?.broken_channels.first()?))
+    });
+    let Some((shard, recovered)) = broken else { return Ok(()) };
+    Err(CliError::failed(format!(
+        "every group has a quorum, but shard {shard} has acted on blocks that the recovery of shard {recovered} dropped, so \
+         transactions between them may be half applied, and new ones abort. To make them whole, recover the network from a \
+         snapshot taken before the loss. To list them and carry on, run `{}`. --force skips this check",
+        session.context.command("chain repair")
+    )))
+}
+
 /// Whether every group has formed its quorum during this run.
 fn has_recovered_all(signed: &[Report], survey: &Survey) -> bool {
-    let recovered: Vec<GroupId> =
-        signed.iter().filter_map(|it| Some(it.plan.action.recovery()?.0.group)).collect();
-    survey.best.view.groups.iter().all(|it| recovered.contains(&it.group))
+    survey.best.view.groups.iter().all(|it| has_recovered(signed, it.group))
+}
+
+fn has_recovered(signed: &[Report], group: GroupId) -> bool {
+    signed.iter().any(|it| it.plan.action.recovery().is_some_and(|(recovery, _)| recovery.group == group))
 }
 
 /// Why a step must not be taken now, after those that this run has `signed`.

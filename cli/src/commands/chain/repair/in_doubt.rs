@@ -1,6 +1,6 @@
 //! The transactions that are in doubt between two shards, and the effect of a repair on each.
 
-use crate::commands::governance::Waiting;
+use crate::commands::governance::{Options, Waiting};
 use crate::commands::nodes::Node;
 use crate::commands::remote::failed;
 use crate::context::Context;
@@ -114,19 +114,19 @@ impl Side<'_> {
         }
     }
 
-    /// The commits that a coordinator has lost after a third shard had applied them.
+    /// The commits that a coordinator has lost after a third shard had applied them. Adds the shards without a
+    /// responding host to `unseen`.
     async fn applied_elsewhere(
         self,
         coordinator: Side<'_>,
+        unseen: &mut BTreeSet<GroupId>,
         warnings: &mut Vec<String>,
         context: &Context,
     ) -> Result<BTreeSet<TxId>, CliError> {
         let (mut ids, groups) = (BTreeSet::new(), self.node.view.groups.iter().map(|it| it.group));
         for shard in groups.filter(|it| ![GroupId::ROOT, self.shard, coordinator.shard].contains(it)) {
             let Ok(node) = super::host(self.all, shard) else {
-                warnings.push(format!(
-                    "Warning: shard {shard} may have applied a transaction that is released here: name one of its hosts with --rpc."
-                ));
+                unseen.insert(shard);
                 continue;
             };
             let third = Side { shard, node, ..self };
@@ -196,10 +196,10 @@ async fn patiently<T>(call: impl AsyncFn() -> Result<T, ClientError>) -> Result<
 pub(super) async fn list(
     [one, other]: [Side<'_>; 2],
     forced: &[TxId],
-    timeout: Duration,
+    options: &Options,
     context: &Context,
 ) -> Result<List, CliError> {
-    let (mut items, mut warnings) = (BTreeMap::new(), Vec::new());
+    let (mut items, mut warnings, mut unseen) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
     for (own, peer) in [(one, other), (other, one)] {
         let mut add = |id: TxId, fate: Fate| {
             items.insert(
@@ -212,18 +212,27 @@ pub(super) async fn list(
         }
         let mut outcomes = BTreeMap::new();
         for id in own.prepared(peer).await? {
-            outcomes.insert(id, peer.outcome(id, timeout, context).await?);
+            outcomes.insert(id, peer.outcome(id, options.timeout, context).await?);
         }
-        // A decision that was merely in flight has arrived by now.
-        let prepared = own.prepared(peer).await?;
-        outcomes.retain(|id, _| prepared.contains(id));
         let elsewhere = match outcomes.values().all(|it| *it == TransactionState::Committed) {
             true => BTreeSet::new(),
-            false => own.applied_elsewhere(peer, &mut warnings, context).await?,
+            false => own.applied_elsewhere(peer, &mut unseen, &mut warnings, context).await?,
         };
+        // A decision or verdict that was merely in flight has arrived by now.
+        let prepared = own.prepared(peer).await?;
+        outcomes.retain(|id, _| prepared.contains(id));
         for (id, status) in outcomes {
             fates(id, status, elsewhere.contains(&id), forced)?.iter().for_each(|fate| add(id, *fate));
         }
+    }
+    for shard in unseen.iter().filter(|_| items.values().any(|it| it.fate == Fate::Release)) {
+        let risk = format!("shard {shard} may have applied a transaction that this repair releases");
+        if !options.force {
+            return Err(CliError::failed(format!(
+                "{risk}: start its members and name one with --rpc, or pass --force"
+            )));
+        }
+        warnings.push(format!("Warning: {risk}."));
     }
     if !forced.is_empty() {
         warnings.push("Pass --apply again in each repair that lists one of these transactions.".into());
