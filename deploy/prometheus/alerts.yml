@@ -43,6 +43,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hosts a shard that a recovery has cut off from another"
           description: Run witan chain repair.
+      - alert: WitanUnverifiedChannel
+        expr: witan_problem{reason="UNVERIFIED_CHANNEL"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hosts a shard that has not heard from another since its recovery"
+          description: Run witan chain repair.
       - alert: WitanSignerUnavailable
         expr: witan_problem{reason="SIGNER_UNAVAILABLE"} == 1
         for: 1m

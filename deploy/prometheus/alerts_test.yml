@@ -91,6 +91,14 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanBrokenChannel"}', value: 1}]}
+  - name: WitanUnverifiedChannel
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_problem{reason="UNVERIFIED_CHANNEL"}', values: 0x20 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanUnverifiedChannel"}', value: 1}]}
   - name: WitanSignerUnavailable
     interval: 30s
     input_series:

@@ -26,6 +26,7 @@ UNSTAGED = {
     "WitanCertificateInvalid",
     "WitanReloadFailed",
     "WitanBrokenChannel",
+    "WitanUnverifiedChannel",
     "WitanSignerUnavailable",
     "WitanSignerRefuses",
 }

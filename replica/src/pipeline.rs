@@ -456,7 +456,7 @@ impl<S: Store> Pipeline<S> {
         self.batch_fetcher.on_heartbeat();
         self.batches.on_heartbeat(&self.cx, step, &mut self.pool);
         self.execute_decided(step);
-        self.outbox.retransmit(&self.cx.ledger, step, &self.inbox.take_missed_acks());
+        step.effects.relays.extend(self.outbox.retransmit(&self.cx.ledger, &self.inbox.take_missed_acks()));
         for shard in self.cx.directory.shards() {
             self.inbox.losses.check(shard, &self.cx.directory, &self.cx.ledger);
         }

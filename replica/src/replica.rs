@@ -112,6 +112,8 @@ pub struct GroupStatus {
     pub has_outdated_log: bool,
     /// The shards that have lost blocks on which this one has acted, until operators repair their channels.
     pub broken_channels: Vec<GroupId>,
+    /// The recovered shards whose channels this node cannot check, because it lacks the blocks that consumed them.
+    pub unverified_channels: Vec<GroupId>,
     /// Whether the root group's members have passed a recovery that this ledger lacks.
     pub lacks_recovery: bool,
     /// The time of the first block after the root group's latest recovery, unless it is pruned.
@@ -542,6 +544,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             waiting_messages: pipeline.waiting(Contents::next),
             has_outdated_log: pipeline.has_outdated_log(),
             broken_channels: pipeline.broken_channels(),
+            unverified_channels: pipeline.unverified_channels(),
             lacks_recovery: self.members_left_at().is_some(),
             recovered_at_ms: self.branches.recovered_at_ms,
             lacks_signer: pipeline.cannot_sign(),

@@ -477,7 +477,7 @@ impl RpcError {
             }
             RpcError::NotFound { .. } => "see node_status for this node's groups and heights",
             RpcError::NotHosted { .. } => {
-                "send the request to one of the nodes in `nodes`; this node forwards only value reads and \
+                "send the request to one of the nodes in `nodes`, or set node.follow; this node forwards only value reads and \
                  transactions. A retired shard is not in snapshots, so restored nodes lack it"
             }
             RpcError::Pruned { .. } => {

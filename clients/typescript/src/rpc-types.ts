@@ -1150,6 +1150,8 @@ export type HostedGroup = {
   standing: Standing;
   /** The number of transactions that the blocks above it ended. */
   unsealedTransactions: number;
+  /** The recovered shards whose channels this node cannot check, because it lacks the blocks that consumed them. */
+  unverifiedChannels?: GroupId[];
   /** The reachable members that vote, including this node. */
   voters: string[];
 };

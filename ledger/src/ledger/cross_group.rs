@@ -21,6 +21,11 @@ impl<S: Store> Ledger<S> {
         self.state.channels().acknowledged(destination)
     }
 
+    /// The oldest epoch of a group whose envelopes count. No consumed message is from a later one.
+    pub fn fence(&self, source: GroupId) -> Epoch {
+        self.state.channels().fence(source)
+    }
+
     /// Whether an envelope shows that a recovery has dropped blocks of its source on which this shard has acted.
     pub fn shows_loss(&self, envelope: &Envelope) -> bool {
         self.state.repairs().shows_loss(self.state.channels(), envelope)

@@ -113,6 +113,14 @@ impl<S: Store> Pipeline<S> {
         if self.abandoned.is_some() { Vec::new() } else { self.inbox.losses.broken_channels(self.sealed()) }
     }
 
+    pub(crate) fn unverified_channels(&self) -> Vec<GroupId> {
+        if self.abandoned.is_some() {
+            Vec::new()
+        } else {
+            self.inbox.losses.unverified_channels(self.sealed())
+        }
+    }
+
     /// For each source group, the highest `count` of an envelope that this group may still execute.
     pub(crate) fn waiting(&self, count: fn(&Contents) -> u64) -> BTreeMap<GroupId, u64> {
         let logged = self.logged.envelopes().filter(|it| !self.cx.directory.is_dropped(&it.seal.outcome));

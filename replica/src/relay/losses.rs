@@ -6,8 +6,10 @@
 
 use std::collections::BTreeMap;
 use witan_ledger::records::Record;
-use witan_ledger::{Directory, Ledger, Store};
-use witan_types::{Envelope, Epoch, GroupId, Height, Outcome};
+use witan_ledger::shards::ShardStage;
+use witan_ledger::two_phase::Message;
+use witan_ledger::{Directory, EpochRecord, Ledger, Store};
+use witan_types::{Envelope, Epoch, GroupId, Height, Outcome, Wire as _};
 
 /// The most blocks that one step of a search reads.
 const MAX_SEARCHED_BLOCKS: Height = 32;
@@ -16,6 +18,8 @@ const MAX_SEARCHED_BLOCKS: Height = 32;
 pub(crate) struct Losses {
     /// Only shards that were ever recovered.
     sources: BTreeMap<GroupId, Source>,
+    /// Whether this shard is leaving. Below protocol version 7, the others then send it no *opened*.
+    pub(super) is_leaving: bool,
 }
 
 #[derive(Debug)]
@@ -27,6 +31,10 @@ struct Source {
     /// The number of consumed messages for which `last_message` holds.
     consumed: u64,
     last_message: LastMessage,
+    /// An epoch whose *opened* must be consumed before any message of a later one.
+    due: Epoch,
+    /// The lowest epoch whose *opened* was seen before this shard consumed anything of that epoch.
+    opened: Option<Epoch>,
     /// The loss that its envelopes have shown.
     loss: Option<Loss>,
 }
@@ -36,7 +44,7 @@ struct Source {
 enum LastMessage {
     /// The search for its envelope continues at this height, downwards.
     Searching(Height),
-    /// Its envelope is in a pruned block.
+    /// A block from before the recovery. This shard has pruned the envelope that names it.
     Unknown,
     /// A dropped block of `epoch`. The block at `height` consumed it.
     Dropped { height: Height, epoch: Epoch },
@@ -76,7 +84,8 @@ impl Source {
         for _ in 0..MAX_SEARCHED_BLOCKS {
             let LastMessage::Searching(height) = self.last_message else { return };
             let Some(block) = store.block(height).filter(|_| height > 0) else {
-                self.last_message = LastMessage::Unknown;
+                let is_earlier = ledger.fence(shard) < self.epoch;
+                self.last_message = if is_earlier { LastMessage::Unknown } else { LastMessage::Settled };
                 return;
             };
             self.last_message = match block.payload.envelopes.iter().find(is_last).map(|it| &it.seal.outcome)
@@ -114,9 +123,9 @@ struct Loss {
 /// From weakest to strongest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Evidence {
-    /// A new generation does not start with *opened*. Below protocol version 7, that is not sent to unlisted shards, so
-    /// it counts only if the last message is unknown.
-    NoOpening,
+    /// This epoch does not start with *opened*. It counts only if the last message is unknown. Below protocol version 7, a
+    /// new shard gets that message late, which then refutes it.
+    NoOpening(Epoch),
     /// An envelope acknowledges fewer than this many messages. Below version 7, a faulty leader can cause that by including
     /// a later envelope first, which then refutes it.
     Retraction(u64),
@@ -131,7 +140,13 @@ impl Losses {
         if ![shard, ledger.tip().group].contains(&GroupId::ROOT)
             && let Some(epoch) = latest_recovery(directory, shard)
         {
+            self.is_leaving = matches!(directory.stage(ledger.tip().group), Some(ShardStage::Leaving(_)));
             self.check_recovered(shard, epoch, ledger, &|it| directory.is_dropped(it));
+            if let Some(source) =
+                self.sources.get_mut(&shard).filter(|it| it.last_message == LastMessage::Unknown)
+            {
+                source.due = first_unheard_epoch(directory, shard, ledger).unwrap_or(epoch).min(epoch);
+            }
         }
     }
 
@@ -142,8 +157,15 @@ impl Losses {
         ledger: &Ledger<S>,
         is_dropped: &dyn Fn(&Outcome) -> bool,
     ) {
-        let first =
-            Source { epoch, acknowledged: 0, consumed: 0, last_message: LastMessage::Kept, loss: None };
+        let first = Source {
+            epoch,
+            acknowledged: 0,
+            consumed: 0,
+            last_message: LastMessage::Kept,
+            due: epoch,
+            opened: None,
+            loss: None,
+        };
         self.sources.entry(shard).or_insert(first).search(shard, ledger, is_dropped);
     }
 
@@ -152,13 +174,17 @@ impl Losses {
         let Some(source) = self.sources.get_mut(&envelope.source()) else { return false };
         let epoch = envelope.seal.outcome.epoch;
         source.acknowledged = source.acknowledged.max(envelope.contents.consumed);
+        let is_unknown = source.last_message == LastMessage::Unknown;
+        if is_unknown && epoch > ledger.fence(envelope.source()) && has_opening(envelope) {
+            source.opened = Some(source.opened.map_or(epoch, |known| known.min(epoch)));
+        }
         let is_refuted = |evidence: Evidence| match evidence {
-            Evidence::NoOpening => source.last_message != LastMessage::Unknown,
+            Evidence::NoOpening(epoch) => !is_unknown || self.is_leaving || source.opened == Some(epoch),
             Evidence::Retraction(count) => count <= source.acknowledged,
             Evidence::Conclusive => false,
         };
         source.loss.take_if(|it| is_refuted(it.evidence));
-        let Some(evidence) = evidence(envelope, ledger).filter(|it| !is_refuted(*it)) else {
+        let Some(evidence) = evidence(envelope, source.due, ledger).filter(|it| !is_refuted(*it)) else {
             return epoch >= source.epoch && source.is_on_hold();
         };
 
@@ -175,6 +201,11 @@ impl Losses {
     pub(super) fn on_executed<S: Store>(&mut self, ledger: &Ledger<S>) {
         for (shard, source) in &mut self.sources {
             source.loss.take_if(|it| ledger.is_repaired(*shard, it.epoch));
+            let is_opened =
+                source.last_message == LastMessage::Unknown && ledger.fence(*shard) >= source.epoch;
+            if is_opened || ledger.is_repaired(*shard, source.epoch) {
+                source.last_message = LastMessage::Settled;
+            }
             if let LastMessage::Dropped { epoch, .. } = source.last_message
                 && is_repaired_after(epoch, *shard, ledger)
             {
@@ -195,10 +226,26 @@ impl Losses {
     pub(crate) fn broken_channels(&self, sealed: Height) -> Vec<GroupId> {
         self.sources.iter().filter(|(_, source)| source.is_broken(sealed)).map(|(shard, _)| *shard).collect()
     }
+
+    /// The recovered shards whose channels may be broken: nothing has arrived since, and the last message is unknown.
+    pub(crate) fn unverified_channels(&self, sealed: Height) -> Vec<GroupId> {
+        let is_unverified = |it: &Source| it.last_message == LastMessage::Unknown && !it.is_broken(sealed);
+        self.sources.iter().filter(|(_, source)| is_unverified(source)).map(|(shard, _)| *shard).collect()
+    }
 }
 
-fn latest_recovery(directory: &Directory, shard: GroupId) -> Option<Epoch> {
+pub(super) fn latest_recovery(directory: &Directory, shard: GroupId) -> Option<Epoch> {
     directory.recoveries(shard, Epoch(0)).last().map(|it| it.certificate.recovery.epoch)
+}
+
+/// A shard's first ended epoch that is known to have blocks, and of which this one has consumed nothing.
+fn first_unheard_epoch<S: Store>(directory: &Directory, shard: GroupId, ledger: &Ledger<S>) -> Option<Epoch> {
+    let end = |record: &EpochRecord| directory.epoch_end(record, |_| None).map(|(height, _)| height);
+    let mut pairs = directory.epochs(shard).zip(directory.epochs(shard).skip(1));
+    pairs.find_map(|(previous, record)| {
+        let is_unheard = record.epoch > ledger.fence(shard) && !ledger.is_repaired(shard, record.epoch);
+        (is_unheard && end(previous)? < end(record)?).then_some(record.epoch)
+    })
 }
 
 /// Whether a repair covers the dropped blocks of an epoch. One within that epoch preceded their loss.
@@ -206,17 +253,27 @@ fn is_repaired_after<S: Store>(epoch: Epoch, shard: GroupId, ledger: &Ledger<S>)
     ledger.is_repaired(shard, Epoch(epoch.0.saturating_add(1)))
 }
 
-fn evidence<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> Option<Evidence> {
+fn evidence<S: Store>(envelope: &Envelope, due: Epoch, ledger: &Ledger<S>) -> Option<Evidence> {
     let (source, contents) = (envelope.source(), &envelope.contents);
-    ledger.shows_loss(envelope).then(|| {
+    if ledger.shows_loss(envelope) {
         if contents.first < ledger.consumed(source) || ledger.awaits_repair(envelope) {
-            Evidence::Conclusive
-        } else if contents.consumed < ledger.acknowledged(source) {
-            Evidence::Retraction(ledger.acknowledged(source))
-        } else {
-            Evidence::NoOpening
+            return Some(Evidence::Conclusive);
         }
-    })
+        if contents.consumed < ledger.acknowledged(source) {
+            return Some(Evidence::Retraction(ledger.acknowledged(source)));
+        }
+    }
+    let (epoch, fence) = (envelope.seal.outcome.epoch, ledger.fence(source));
+    if contents.first != ledger.consumed(source) || contents.messages.is_empty() || epoch <= fence {
+        return None;
+    }
+    let unopened =
+        if fence < due && due < epoch { Some(due) } else { (!has_opening(envelope)).then_some(epoch) };
+    unopened.filter(|it| !ledger.is_repaired(source, *it)).map(Evidence::NoOpening)
+}
+
+fn has_opening(envelope: &Envelope) -> bool {
+    envelope.contents.messages.iter().any(|it| matches!(Message::decode(it), Ok(Message::Opened { .. })))
 }
 
 /// Whether the blocks up to `sealed` alone contradict an envelope: later ones hold only later parts of its channel.

@@ -1,5 +1,6 @@
 //! Sending and retransmission of outgoing envelopes.
 
+use super::losses::latest_recovery;
 use super::routes::{Route, routes};
 use crate::context::Step;
 use crate::event::Relay;
@@ -24,12 +25,15 @@ pub(crate) struct Outbox {
     cursors: BTreeMap<GroupId, Height>,
     /// By destination group, the oldest unacknowledged envelope and the heartbeats for which it has been the oldest.
     stalls: BTreeMap<GroupId, (Option<Height>, u32)>,
+    /// Whether this group was ever recovered, so that the others check its acknowledgements.
+    pub(super) is_recovered: bool,
 }
 
 impl Outbox {
     pub(crate) fn new(directory: &Directory, members: &Membership) -> Outbox {
         let routes = members.own_index().map(|_| routes(directory, members));
-        Outbox { routes: routes.unwrap_or_default(), ..Outbox::default() }
+        let is_recovered = latest_recovery(directory, members.instance().group).is_some();
+        Outbox { routes: routes.unwrap_or_default(), is_recovered, ..Outbox::default() }
     }
 
     pub(crate) fn reset_backoff(&mut self) {
@@ -56,14 +60,14 @@ impl Outbox {
         }
     }
 
-    /// Retransmits unacknowledged envelopes, a bounded number at a time in rotation. Acknowledgement-only
+    /// The unacknowledged envelopes to resend, a bounded number at a time in rotation. Acknowledgement-only
     /// envelopes are resent only to the groups in `missed_ack`.
     pub(crate) fn retransmit<S: Store>(
         &mut self,
         ledger: &Ledger<S>,
-        step: &mut Step,
         missed_ack: &BTreeSet<GroupId>,
-    ) {
+    ) -> Vec<Relay> {
+        let mut relays = Vec::new();
         let mut pending: BTreeMap<GroupId, Vec<Height>> = BTreeMap::new();
         for (group, height) in ledger.outbox() {
             pending.entry(group).or_default().push(height);
@@ -75,6 +79,7 @@ impl Outbox {
             if !is_due {
                 continue;
             }
+            relays.extend(self.confirmation(ledger, group, &heights));
             let heights = next_heights(heights, self.cursors.get(&group).copied().unwrap_or(0));
             self.cursors.extend(heights.last().map(|last| (group, *last)));
             let seals = heights.into_iter().filter_map(|height| ledger.store().seal(height));
@@ -88,9 +93,24 @@ impl Outbox {
                 if !nodes.is_empty() {
                     bytes += encoded_length(&envelope);
                 }
-                step.effects.relays.push(relay(envelope, nodes));
+                relays.push(relay(envelope, nodes));
             }
         }
+        relays
+    }
+
+    /// A recovered group's latest envelope, while earlier ones are stalled. If a faulty leader has included an
+    /// acknowledgement early, the receiver takes those for a retraction until it sees that acknowledgement again.
+    fn confirmation<S: Store>(
+        &self,
+        ledger: &Ledger<S>,
+        group: GroupId,
+        heights: &[Height],
+    ) -> Option<Relay> {
+        self.stalls.get(&group).filter(|(_, beats)| self.is_recovered && *beats > 0)?;
+        let seal = heights.iter().skip(1).rev().find_map(|height| ledger.store().seal(*height))?;
+        let nodes = self.routes.get(&group).map(|route| route.all.clone()).unwrap_or_default();
+        Some(relay(ledger.envelope(&seal, group)?, nodes))
     }
 }
 

@@ -182,6 +182,9 @@ pub struct HostedGroup {
     /// there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken_channels: Vec<GroupId>,
+    /// The recovered shards whose channels this node cannot check, because it lacks the blocks that consumed them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unverified_channels: Vec<GroupId>,
     /// Why this member's remote signer does not sign, if so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer_fault: Option<SignerFault>,

@@ -118,6 +118,12 @@ async fn survey(nodes: &Nodes, context: &Context) -> Result<Vec<Node>, CliError>
     Ok(others)
 }
 
+/// Two shards whose channels are broken, if there are any.
+pub(super) async fn find_broken(nodes: &Nodes, context: &Context) -> Result<Option<[GroupId; 2]>, CliError> {
+    let pairs = broken_pairs(&survey(nodes, context).await?, nodes, context).await?;
+    Ok(pairs.first().map(|pair| [pair.0, pair.1]))
+}
+
 /// The pairs that a node reports, or whose counts disagree. Damage under release 0.1.2 may go unreported.
 async fn broken_pairs(
     earlier: &[Node],
@@ -130,14 +136,16 @@ async fn broken_pairs(
         // A copy that is catching up may be between a loss and its repair.
         let Some(hosted) = entry.hosted.as_ref().filter(|it| it.is_current) else { continue };
         pairs.extend(hosted.broken_channels.iter().map(|other| Pair::of(entry.group, *other)));
+        suspects.extend(hosted.unverified_channels.iter().map(|other| Pair::of(entry.group, *other)));
         if entry.generation > 0 || entry.recovered_at.is_some() {
             suspects.extend(best.view.groups.iter().map(|it| Pair::of(entry.group, it.group)));
         }
     }
     let has_gap = |&Pair(one, other): &Pair, later: &[Node]| {
-        [(one, other), (other, one)]
-            .into_iter()
-            .any(|(from, to)| resume_positions(earlier, later, from, to).is_ok_and(|it| *it.start() > 0))
+        [(one, other), (other, one)].into_iter().any(|(from, to)| {
+            resume_positions(earlier, later, from, to).is_ok_and(|it| *it.start() > 0)
+                || [earlier, later].iter().all(|nodes| has_lost_opening(nodes, from, to))
+        })
     };
     suspects.retain(|it| it.0 != GroupId::ROOT && !pairs.contains(it) && has_gap(it, earlier));
     if !suspects.is_empty() {
@@ -150,6 +158,16 @@ async fn broken_pairs(
         pairs.extend(suspects.into_iter().filter(|it| is_open(it) && has_gap(it, &later)));
     }
     Ok(pairs)
+}
+
+/// Whether a recovered shard has nothing left to send to one that has not heard from it. An acknowledgement of dropped
+/// messages has then deleted its new ones, although the counts agree.
+fn has_lost_opening(nodes: &[Node], from: GroupId, to: GroupId) -> bool {
+    let sender = host(nodes, from).ok().and_then(|node| node.group(from));
+    let receiver = host(nodes, to).ok().and_then(|node| node.hosted(to));
+    sender.is_some_and(|it| !it.starting)
+        && receiver.is_some_and(|it| it.unverified_channels.contains(&from))
+        && Counts::of(nodes, from, to).is_ok_and(|it| it.sent == it.acknowledged)
 }
 
 /// Reports that nothing is broken, which only the hosts of all shards can tell.

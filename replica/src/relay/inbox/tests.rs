@@ -1,5 +1,8 @@
 use super::*;
+use crate::relay::outbox::Outbox;
 use witan_ledger::MemoryStore;
+use witan_ledger::two_phase::Message;
+use witan_types::Wire as _;
 use witan_types::generation::first_epoch;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
@@ -197,6 +200,28 @@ impl Shard {
         self.ledger.store_mut().put_seal(Seal { outcome, signatures: QuorumSignatures::default() });
     }
 
+    /// A shard that has consumed one message, pruned that block, and restarted.
+    fn pruned(epoch: Epoch) -> Shard {
+        let mut shard = Shard::new();
+        shard.consume(&envelope(2, 0, 1, 10));
+        shard.seal();
+        shard.prune_and_restart(epoch);
+        shard
+    }
+
+    fn prune_and_restart(&mut self, epoch: Epoch) {
+        self.execute(Payload::default());
+        self.seal();
+        let tip = self.ledger.tip().height;
+        self.ledger.store_mut().prune(tip, &BTreeSet::new());
+        self.inbox = Inbox::default();
+        self.check(Height::MAX, epoch);
+    }
+
+    fn is_unverified(&self) -> bool {
+        self.inbox.losses.unverified_channels(self.ledger.store().sealed_tip()) == [GroupId(2)]
+    }
+
     fn receive(&mut self, envelope: Arc<Envelope>) {
         self.inbox.insert(envelope, &self.ledger);
     }
@@ -270,5 +295,75 @@ fn a_lost_message_is_found_after_a_restart_without_any_envelope() {
         Arc::make_mut(&mut without_opening).seal.outcome.epoch = epoch;
         shard.receive(without_opening);
         assert_eq!((shard.reports_loss(), shard.proposed().is_empty()), (is_lost, is_lost));
+    }
+}
+
+/// An envelope of group 2 in this epoch, whose one message is *opened* or something else.
+fn in_epoch(epoch: Epoch, first: u64, opens: bool) -> Arc<Envelope> {
+    let mut envelope = Arc::unwrap_or_clone(envelope(2, first, 1, 10));
+    envelope.seal.outcome.epoch = epoch;
+    if opens {
+        envelope.contents.messages = vec![Message::Opened { base: Default::default() }.encode()];
+    }
+    Arc::new(envelope)
+}
+
+#[test]
+fn a_pruned_channel_is_unverified_until_the_recovered_shard_opens_it() {
+    let mut shard = Shard::pruned(Epoch(2));
+    assert_eq!((shard.is_unverified(), shard.reports_loss()), (true, false));
+    shard.receive(in_epoch(Epoch(2), 1, true));
+    assert_eq!(shard.proposed(), [(2, 1)]);
+    shard.consume(&in_epoch(Epoch(2), 1, true));
+    assert!(!shard.is_unverified());
+    shard.seal();
+    shard.prune_and_restart(Epoch(2));
+    assert_eq!((shard.is_unverified(), shard.reports_loss()), (false, false));
+}
+
+#[test]
+fn a_pruned_channel_that_continues_without_an_opening_is_broken() {
+    for epoch in [Epoch(2), first_epoch(1)] {
+        let mut shard = Shard::pruned(epoch);
+        shard.receive(in_epoch(epoch, 1, false));
+        shard.receive(in_epoch(Epoch(epoch.0 + 1), 2, true));
+        assert_eq!((shard.is_unverified(), shard.reports_loss(), shard.proposed()), (false, true, vec![]));
+    }
+}
+
+#[test]
+fn the_opening_of_a_later_epoch_does_not_vouch_for_a_pruned_channel() {
+    let mut shard = Shard::pruned(Epoch(2));
+    shard.receive(in_epoch(Epoch(3), 1, true));
+    assert_eq!((shard.reports_loss(), shard.proposed()), (true, vec![]));
+}
+
+#[test]
+fn a_new_shard_gets_its_opening_late_and_a_leaving_one_gets_none() {
+    let epoch = first_epoch(1);
+    let (mut new, mut leaving) = (Shard::pruned(epoch), Shard::pruned(epoch));
+    new.receive(in_epoch(epoch, 2, true));
+    leaving.inbox.losses.is_leaving = true;
+    for mut shard in [new, leaving] {
+        shard.receive(in_epoch(epoch, 1, false));
+        assert_eq!((shard.reports_loss(), shard.proposed().first()), (false, Some(&(2, 1))));
+    }
+}
+
+#[test]
+fn a_recovered_shard_repeats_its_latest_acknowledgement_while_its_messages_wait() {
+    let mut shard = Shard::new();
+    shard.consume(&envelope(2, 0, 1, 10));
+    shard.seal();
+    shard.execute(Payload::default());
+    shard.seal();
+    for (is_recovered, expected) in [(false, vec![0]), (true, vec![1, 0])] {
+        let mut outbox = Outbox::default();
+        outbox.is_recovered = is_recovered;
+        let mut acknowledgements = || -> Vec<u64> {
+            let relays = outbox.retransmit(&shard.ledger, &BTreeSet::new());
+            relays.iter().map(|it| it.envelope.contents.consumed).collect()
+        };
+        assert_eq!([acknowledgements(), acknowledgements()], [vec![0], expected]);
     }
 }

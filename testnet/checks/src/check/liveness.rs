@@ -20,6 +20,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The number of candidate keys tried to find one that a group owns. Even a shard with one slot
 /// owns dozens of them.
 const MAX_NAMES: u64 = 200_000;
+const UNVERIFIED_CHANNEL: &str = "UNVERIFIED_CHANNEL";
 /// The reasons for which the operators' rules exclude the check's throwaway signer.
 const EXCLUSIONS: [Rejection; 3] =
     [Rejection::NotPermitted, Rejection::QuotaExceeded, Rejection::ForbiddenKey];
@@ -38,9 +39,7 @@ fn exclusion(reason: Option<&str>) -> Option<Submitted> {
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
     if !write {
         let mut finding = Finding::skipped(Promise::Liveness, NO_WRITE);
-        for live in &network.live_nodes {
-            check_channels(live, &mut finding).await;
-        }
+        check_channels(network, &mut finding).await;
         if finding.verdict == Verdict::Broken {
             finding.covered = "the channels between shards".into();
         }
@@ -75,8 +74,8 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
     }
     for live in network.hosts(GroupId::ROOT) {
         check_reported_progress(live, GroupId::ROOT, &mut finding).await;
-        check_channels(live, &mut finding).await;
     }
+    check_channels(network, &mut finding).await;
     if is_excluded && finding.verdict == Verdict::Kept {
         finding.verdict = Verdict::NotJudged;
     }
@@ -155,15 +154,30 @@ async fn check_reported_progress<S: Source>(live: &LiveNode<'_, S>, group: Group
     }
 }
 
-/// Records a violation for each broken channel that the node reports. A transaction within one shard does not notice it.
-async fn check_channels<S: Source>(live: &LiveNode<'_, S>, finding: &mut Finding) {
-    let problems = live.source.explain().await.into_iter().flat_map(|it| it.findings);
-    for problem in problems.filter(|it| it.reason == "BROKEN_CHANNEL") {
-        finding.add_violation(Evidence::Stalled {
-            group: problem.group.unwrap_or(GroupId::ROOT),
-            node: live.name().to_owned(),
-            why: "a channel needs `witan chain repair`".into(),
-            explanation: problem.text,
-        });
+/// Records a violation for each broken channel that a node reports. A transaction within one shard does not notice it.
+async fn check_channels<S: Source>(network: &Network<'_, S>, finding: &mut Finding) {
+    let deadline = Instant::now() + network.waits.commit;
+    for live in &network.live_nodes {
+        // An intact channel is unverified only until the recovered shard's first message commits.
+        let problems = loop {
+            let problems = live.source.explain().await.map(|it| it.findings).unwrap_or_default();
+            if Instant::now() >= deadline || problems.iter().all(|it| it.reason != UNVERIFIED_CHANNEL) {
+                break problems;
+            }
+            sleep(PAUSE).await;
+        };
+        for problem in problems {
+            let why = match problem.reason.as_str() {
+                "BROKEN_CHANNEL" => "a channel needs `witan chain repair`",
+                UNVERIFIED_CHANNEL => "a channel may need `witan chain repair`",
+                _ => continue,
+            };
+            finding.add_violation(Evidence::Stalled {
+                group: problem.group.unwrap_or(GroupId::ROOT),
+                node: live.name().to_owned(),
+                why: why.into(),
+                explanation: problem.text,
+            });
+        }
     }
 }

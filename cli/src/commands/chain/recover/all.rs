@@ -1,6 +1,7 @@
 //! `witan chain recover --all`. It stores no progress: the nodes' reports say what is left.
 
 use super::{Session, Survey};
+use crate::commands::chain::repair;
 use crate::commands::governance::{Report, Status, Waiting};
 use crate::error::CliError;
 use serde::Serialize;
@@ -71,6 +72,13 @@ pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
         if has_unchecked_channels(&steps, &survey) {
             tokio::time::sleep(REPORT_TIME).await;
             require_intact_channels(session, &session.survey().await?)?;
+            // A node that has pruned the evidence cannot tell, so both ends are compared too.
+            if let Some([one, other]) = repair::find_broken(&session.nodes, session.context).await? {
+                return Err(broken(
+                    session,
+                    &format!("a recovery has broken the channels between shards {one} and {other}"),
+                ));
+            }
         }
     }
     let outcome = Outcome { status, steps, remaining: stalled_groups(&survey.reports) };
@@ -81,24 +89,33 @@ pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
 /// Whether a recovered shard runs beside another that this run has not recovered, and whose report may be outstanding.
 fn has_unchecked_channels(signed: &[Report], survey: &Survey) -> bool {
     let shards = || survey.best.view.groups.iter().filter(|it| it.group != GroupId::ROOT);
+    let mut copies = survey.nodes().flat_map(|node| &node.view.groups).flat_map(|it| &it.hosted);
+    let is_unverified = copies.any(|it| !it.unverified_channels.is_empty());
     shards().count() > 1
-        && shards().any(|it| it.generation > 0 || it.recovered_at.is_some())
+        && (is_unverified || shards().any(|it| it.generation > 0 || it.recovered_at.is_some()))
         && !shards().all(|it| has_recovered(signed, it.group))
 }
 
 /// Shards are recovered one at a time, so the members of one can return after another has dropped blocks that they acted on.
 fn require_intact_channels(session: &Session<'_>, survey: &Survey) -> Result<(), CliError> {
     let mut copies = survey.nodes().flat_map(|node| &node.view.groups);
-    let broken = copies.find_map(|it| {
+    let found = copies.find_map(|it| {
         Some((it.group, *it.hosted.as_ref().filter(|copy| copy.is_current)?.broken_channels.first()?))
     });
-    let Some((shard, recovered)) = broken else { return Ok(()) };
-    Err(CliError::failed(format!(
-        "every group has a quorum, but shard {shard} has acted on blocks that the recovery of shard {recovered} dropped, so \
-         transactions between them may be half applied, and new ones abort. To make them whole, recover the network from a \
-         snapshot taken before the loss. To list them and carry on, run `{}`. --force skips this check",
+    let Some((shard, recovered)) = found else { return Ok(()) };
+    Err(broken(
+        session,
+        &format!("shard {shard} has acted on blocks that the recovery of shard {recovered} dropped"),
+    ))
+}
+
+fn broken(session: &Session<'_>, cause: &str) -> CliError {
+    CliError::failed(format!(
+        "every group has a quorum, but {cause}, so transactions between them may be half applied, and new ones abort. To \
+         make them whole, recover the network from a snapshot taken before the loss. To list them and carry on, run `{}`. \
+         --force skips this check",
         session.context.command("chain repair")
-    )))
+    ))
 }
 
 /// Whether every group has formed its quorum during this run.

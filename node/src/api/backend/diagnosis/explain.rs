@@ -50,7 +50,8 @@ fn health(situation: &Situation) -> Health {
     let info = info.into_iter().map(|found| found.finding);
     // This node also refuses writes for its peers' lack of space, and a broken channel concerns all hosts alike.
     let is_own = |it: &Finding| {
-        it.nodes == [situation.node.as_str()] || ["LOW_DISK", "BROKEN_CHANNEL"].contains(&it.reason.as_str())
+        it.nodes == [situation.node.as_str()]
+            || ["LOW_DISK", "BROKEN_CHANNEL", "UNVERIFIED_CHANNEL"].contains(&it.reason.as_str())
     };
     let mut warnings: Vec<_> = info.filter(is_own).collect();
     // Health needs no token, so it must not name keys or transactions.

@@ -52,7 +52,7 @@ fn validator_entry(report: &Report, entry: &ValidatorReport) -> ValidatorEntry {
 fn group_membership(
     directory: &Directory,
     latest: GroupReport,
-    broken_channels: Vec<GroupId>,
+    status: Option<&GroupStatus>,
 ) -> Option<GroupMembership> {
     let group = latest.group;
     let (record, roster) = (directory.record(group)?, directory.roster());
@@ -75,11 +75,11 @@ fn group_membership(
         settled: record.is_open && is_as_planned && record.enrolments.is_empty(),
         epoch_gaps: gaps.map(|(before, after)| vec![before, after]).collect(),
         spares: directory.spares(group).map(|spares| spares.map(|it| Validator::from(it).name).collect()),
-        hosted: latest.replica.map(|replica| hosted_group(replica, broken_channels)),
+        hosted: latest.replica.map(|replica| hosted_group(replica, status)),
     })
 }
 
-fn hosted_group(replica: ReplicaReport, broken_channels: Vec<GroupId>) -> HostedGroup {
+fn hosted_group(replica: ReplicaReport, status: Option<&GroupStatus>) -> HostedGroup {
     let channel = |Channel { group, sent, consumed, sealed_consumed, acknowledged, pending }| ChannelView {
         group,
         sent,
@@ -110,7 +110,8 @@ fn hosted_group(replica: ReplicaReport, broken_channels: Vec<GroupId>) -> Hosted
         highest_epoch: Some(replica.highest_epoch),
         standing: standing(replica.standing),
         channels: replica.channels.into_iter().map(channel).collect(),
-        broken_channels,
+        broken_channels: status.map(|it| it.broken_channels.clone()).unwrap_or_default(),
+        unverified_channels: status.map(|it| it.unverified_channels.clone()).unwrap_or_default(),
     }
 }
 
@@ -137,8 +138,8 @@ impl Diagnosis {
             replicas: replicas.collect(),
         });
         let membership = |latest: GroupReport| {
-            let broken = self.ledgers.shared.view(latest.group).map(|it| it.status.broken_channels.clone());
-            group_membership(&directory, latest, broken.unwrap_or_default())
+            let view = self.ledgers.shared.view(latest.group);
+            group_membership(&directory, latest, view.as_ref().map(|it| &it.status))
         };
         Ok(MembershipView {
             version: report.version,

@@ -217,6 +217,7 @@ impl Diagnosis {
             waits_for_disk: status.waits_for_disk,
             has_outdated_log: status.has_outdated_log,
             broken_channels: status.broken_channels.clone(),
+            unverified_channels: status.unverified_channels.clone(),
             stalled: progress.stalled(now),
             still: progress.still(now),
             mempool: Fill {

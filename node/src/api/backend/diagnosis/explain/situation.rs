@@ -151,6 +151,8 @@ pub(super) struct GroupSituation {
     pub(super) has_outdated_log: bool,
     /// The shards that have lost blocks on which this one has acted.
     pub(super) broken_channels: Vec<GroupId>,
+    /// The recovered shards for which this node cannot tell.
+    pub(super) unverified_channels: Vec<GroupId>,
     /// The time without a block despite pending work and a quorum.
     pub(super) stalled: Duration,
     /// The time since the last block.

@@ -43,6 +43,7 @@ fn group(number: u32, missing: &[&str]) -> GroupSituation {
         waits_for_disk: false,
         has_outdated_log: false,
         broken_channels: Vec::new(),
+        unverified_channels: Vec::new(),
         stalled: Duration::ZERO,
         still: Duration::from_secs(9),
         mempool: Fill { transactions: 0, max_transactions: 100, bytes: 0, max_bytes: 1000 },

@@ -42,7 +42,7 @@ pub(super) fn abandoned(situation: &Situation, found: &mut Vec<Found>) {
 
 /// Reports shards that a forced recovery has cut off from each other. The node stays ready, since no other does better.
 pub(super) fn broken_channels(situation: &Situation, found: &mut Vec<Found>) {
-    for GroupSituation { group, broken_channels, .. } in &situation.groups {
+    for GroupSituation { group, broken_channels, unverified_channels, .. } in &situation.groups {
         for other in broken_channels.iter().take(MAX_NAMED) {
             let text = format!(
                 "The channels between shards {other} and {group} are broken: a recovery has dropped blocks of shard \
@@ -51,6 +51,15 @@ pub(super) fn broken_channels(situation: &Situation, found: &mut Vec<Found>) {
             );
             let fix = "Run `witan chain repair`, which lists the transactions in doubt.".to_owned();
             found.push(info("BROKEN_CHANNEL", Some(*group), &[], text, fix));
+        }
+        for other in unverified_channels.iter().take(MAX_NAMED) {
+            let text = format!(
+                "The channels between shards {other} and {group} may be broken: shard {group} has received nothing from \
+                 shard {other} since its recovery, and this node lacks the blocks that would show a loss."
+            );
+            let fix = "If this lasts while both shards run, run `witan chain repair`, which compares them."
+                .to_owned();
+            found.push(info("UNVERIFIED_CHANNEL", Some(*group), &[], text, fix));
         }
     }
 }

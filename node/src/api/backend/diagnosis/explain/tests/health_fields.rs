@@ -62,3 +62,12 @@ fn health_names_no_locked_key_and_no_transaction() {
     let public = serde_json::to_string(&health).unwrap();
     assert!(!public.contains("account") && !public.contains("0x5678"), "{public}");
 }
+
+#[test]
+fn an_unverified_channel_is_a_warning() {
+    let mut situation = well();
+    situation.groups[0].unverified_channels.push(witan_types::GroupId(2));
+    let health = health(&situation);
+    assert!(health.ready);
+    assert_eq!(warnings(&health), ["UNVERIFIED_CHANNEL"]);
+}
