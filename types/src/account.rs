@@ -10,17 +10,17 @@ use std::str::FromStr;
 /// The human-readable part of an address.
 const PREFIX: Hrp = Hrp::parse_unchecked("witan");
 
-/// Who signs transactions and owns a balance: an ed25519 public key.
+/// An ed25519 public key that signs transactions and owns a balance.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Account(pub PublicKey);
 
-/// Text that is no account address.
+/// A string that is not a valid account address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not a valid account address (witan1...): {why}")]
 pub struct ParseAccountError {
-    /// What was given, cut to 100 characters.
+    /// The input, truncated to 100 characters.
     pub text: String,
-    /// What is wrong with it.
+    /// The reason for the rejection.
     pub why: String,
 }
 
@@ -52,7 +52,7 @@ impl FromStr for Account {
         let bytes: Vec<u8> = checked.byte_iter().collect();
         let key = bytes.try_into().map_err(|_| refuse("it does not encode 32 bytes".into()))?;
         let account = Account(PublicKey(key));
-        // 52 characters carry 4 bits more than a key has: only one value of them is the account's address.
+        // 52 characters hold the key and 4 padding bits. Require zero padding, so that each account has one address.
         if account.to_string() != text {
             return Err(refuse("its last character is not canonical".into()));
         }

@@ -1,4 +1,4 @@
-//! Actions: the changes that protocol versions after the first add, for validators, engines, recovery, permissions and slots.
+//! Actions: changes to validators, engines, permissions and slots, and recoveries. Also the protocol version numbers.
 
 use crate::account::Account;
 use crate::codec::{bounded, bounded_bytes};
@@ -13,7 +13,7 @@ use borsh::io::{Error, ErrorKind, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 
-/// The protocol version at which a network starts, unless genesis names a later engine.
+/// The protocol version at which a network starts, unless an engine in its genesis requires a later version.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
 pub const NEWEST_PROTOCOL: u32 = 7;
@@ -56,7 +56,7 @@ pub struct LogId(
 );
 
 impl LogId {
-    /// The ID of the logs with which the validators of genesis start.
+    /// The log ID with which every genesis validator starts.
     pub const GENESIS: LogId = LogId(Hash([0; 32]));
 }
 
@@ -287,7 +287,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// The action for a recovery. Generation 0 gives that of protocol versions 2 to 5.
+    /// Builds the action for a recovery. Generation 0 gives `Recover`, the form of protocol versions 2 to 5.
     pub fn recover(recovery: Recovery, generation: u32) -> Action {
         match generation {
             0 => Action::Recover { recovery },
@@ -295,7 +295,7 @@ impl Action {
         }
     }
 
-    /// The recovery that it imposes, if any, with its generation or 0.
+    /// This action's recovery, if any, and its generation, which is 0 for `Recover`.
     pub fn recovery(&self) -> Option<(&Recovery, u32)> {
         match self {
             Action::Recover { recovery } => Some((recovery, 0)),
@@ -376,7 +376,7 @@ pub struct Survivor {
     pub log: LogId,
 }
 
-/// The encoded size of the largest action, which moves slots. The next largest is a recovery.
+/// An upper bound on an action's encoded size. Slot moves are the largest actions, followed by recoveries.
 pub(crate) const MAX_ACTION_BYTES: usize = 64 + 8 * MAX_ACTION_RANGES;
 const _: () = assert!(64 + MAX_VALIDATORS * (2 + 4 + MAX_NAME_BYTES + 3 * 32) <= MAX_ACTION_BYTES);
 

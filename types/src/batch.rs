@@ -1,4 +1,4 @@
-//! Transactions as blocks carry them: in a block, or apart from it under a name.
+//! Transaction batches. A block carries a batch inline, or refers to it by its [`BatchName`].
 
 use crate::codec::{Wire, encode_onto};
 use crate::committee::{CertificateError, Committee, QuorumSignatures};
@@ -8,11 +8,10 @@ use crate::identified::{IdentifiedTransaction, bounded_transactions};
 use crate::ids::{ChainId, Epoch, GroupId};
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// The most transactions one batch may hold.
+/// The maximum number of transactions one batch may hold.
 pub const MAX_BATCH_TRANSACTIONS: usize = 16_384;
 
-/// Transactions as a payload carries them. Both forms of a batch have the same digest, so a block has the same id whichever
-/// of them it carries.
+/// A list of transactions in a payload. Both forms have the same digest, so the form does not affect the block's id.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Batch {
     /// The transactions themselves.
@@ -20,7 +19,7 @@ pub enum Batch {
         #[borsh(deserialize_with = "bounded_transactions::<MAX_BATCH_TRANSACTIONS, _>")]
         Vec<IdentifiedTransaction>,
     ),
-    /// The name of transactions that a quorum holds: only among the members of a group, until they have decided.
+    /// A reference to transactions that a quorum stores. Used only among a group's members, until the block is decided.
     Named(HeldBatch),
 }
 
@@ -30,7 +29,7 @@ impl Batch {
         Batch::Inline(transactions.into_iter().map(Into::into).collect())
     }
 
-    /// The transactions, as far as they are here: none of a batch that is only named.
+    /// The transactions of an inline batch; empty for a named batch.
     pub fn transactions(&self) -> &[IdentifiedTransaction] {
         match self {
             Batch::Inline(transactions) => transactions,
@@ -38,7 +37,7 @@ impl Batch {
         }
     }
 
-    /// The batch's name with who holds it, if it is only named.
+    /// The availability certificate of a named batch; `None` for an inline batch.
     pub fn named(&self) -> Option<&HeldBatch> {
         match self {
             Batch::Inline(_) => None,
@@ -46,7 +45,7 @@ impl Batch {
         }
     }
 
-    /// The hash that stands for the batch in the payload's root.
+    /// The batch's digest, which the payload root commits to.
     pub fn digest(&self) -> Hash {
         match self {
             Batch::Inline(transactions) => digest(&encoding(transactions)),
@@ -62,21 +61,21 @@ fn encoding(transactions: &[IdentifiedTransaction]) -> Vec<u8> {
     encoding
 }
 
-/// The hash that stands for a batch with this encoding.
+/// The digest of a batch with this encoding.
 fn digest(encoding: &[u8]) -> Hash {
     sha256(&[b"witan batch", encoding])
 }
 
-/// What is said of a batch by whoever holds it. Who made it is no part of that: two who make the same one help each other.
+/// The summary of a batch that its holders sign. It omits the author, so identical batches share their signatures.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub struct BatchName {
-    /// The hash of its transactions.
+    /// The digest of the transactions.
     pub digest: Hash,
-    /// How many there are.
+    /// The number of transactions.
     pub transactions: u32,
-    /// Bytes of their encodings together.
+    /// The total encoded size of the transactions.
     pub bytes: u32,
-    /// When the last of them expires, Unix milliseconds: no block of a later time may name it.
+    /// The latest expiry of any transaction, in Unix milliseconds. No block with a later time may refer to the batch.
     pub until_ms: u64,
 }
 
@@ -86,7 +85,7 @@ impl BatchName {
         BatchName::with_encoding(transactions).0
     }
 
-    /// The same, with the encoding of the transactions that it took.
+    /// Like [`BatchName::of`], but also returns the encoded transactions.
     pub fn with_encoding(transactions: &[IdentifiedTransaction]) -> (BatchName, Vec<u8>) {
         let encoding = encoding(transactions);
         let bytes: usize = transactions.iter().map(IdentifiedTransaction::size).sum();
@@ -106,8 +105,8 @@ impl BatchName {
         Domain { chain, group, epoch, role: Role::Batch }.signing_bytes(self)
     }
 
-    /// Says that the batch is held: its transactions are well formed and signed, they are this name's, and they survive a loss
-    /// of power here.
+    /// Signs an acknowledgement that the batch's transactions are well formed, validly signed, match this name, and are
+    /// durably stored on this node.
     pub fn sign(&self, holders: &Holders, key: &SecretKey) -> Signature {
         key.sign_bytes(&self.signing_bytes(holders))
     }
@@ -117,7 +116,7 @@ impl Wire for BatchName {
     const MAX_BYTES: usize = 48;
 }
 
-/// Who holds batches for each other: the members of a group in one epoch.
+/// Identifies the validators that store batches for each other: the members of a group in one epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Holders {
     /// The network.
@@ -128,20 +127,20 @@ pub struct Holders {
     pub epoch: Epoch,
 }
 
-/// A batch's name, and a quorum's word that it is held: whoever has not got it can fetch it from an honest one of them.
+/// An availability certificate: a quorum attests that it stores the batch, so an honest signer can serve it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct HeldBatch {
     /// The name.
     pub name: BatchName,
-    /// Who holds it.
+    /// The signatures of the members that store the batch.
     pub held_by: QuorumSignatures,
 }
 
 impl HeldBatch {
-    /// Checks that a quorum of `committee`, the members of `holders`, said so.
+    /// Checks that a quorum signed the name. `committee` must be the committee that `holders` identifies.
     ///
     /// # Errors
-    /// If the signatures are not a quorum's.
+    /// If the signatures do not form a valid quorum certificate.
     pub fn verify(&self, holders: &Holders, committee: &Committee) -> Result<(), CertificateError> {
         let message = self.name.signing_bytes(holders);
         self.held_by.verify(committee, |_| message.clone())

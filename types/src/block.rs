@@ -1,4 +1,4 @@
-//! Blocks: a header that names its parent and the hash of its payload.
+//! Blocks: a payload, and a header that commits to the payload and to the parent block.
 
 use crate::batch::{Batch, HeldBatch};
 use crate::codec::{Wire, bounded, encode};
@@ -9,11 +9,11 @@ use crate::ids::{BlockId, ChainId, Epoch, GroupId, Height, ValidatorIndex};
 use crate::merkle_list;
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// The most bytes a payload may take.
+/// The maximum size of a payload, in bytes.
 pub const MAX_PAYLOAD_BYTES: usize = 2 * 1024 * 1024;
-/// The most batches one payload may hold.
+/// The maximum number of batches one payload may hold.
 pub const MAX_BATCHES: usize = 256;
-/// The most envelopes one payload may hold.
+/// The maximum number of envelopes one payload may hold.
 pub const MAX_ENVELOPES: usize = 1024;
 
 /// The part of a block that is hashed, chained and agreed on.
@@ -21,21 +21,21 @@ pub const MAX_ENVELOPES: usize = 1024;
 pub struct Header {
     /// The network.
     pub chain: ChainId,
-    /// The group whose chain this is.
+    /// The group that the block belongs to.
     pub group: GroupId,
     /// The group's epoch.
     pub epoch: Epoch,
-    /// One above the parent's.
+    /// The parent's height plus one.
     pub height: Height,
     /// Fixed at first proposal and never changed: HotStuff's round, Raft's term, otherwise 0.
     pub tag: u64,
-    /// The block before.
+    /// The id of the previous block.
     pub parent: BlockId,
-    /// Who made it.
+    /// The member that built the block.
     pub proposer: ValidatorIndex,
-    /// Unix milliseconds, above the parent's.
+    /// The block time in Unix milliseconds, strictly later than the parent's.
     pub time_ms: u64,
-    /// [`Payload::root`] of what it carries.
+    /// The [`Payload::root`] of the block's payload.
     pub payload_root: Hash,
 }
 
@@ -50,52 +50,52 @@ impl Wire for Header {
     const MAX_BYTES: usize = 256;
 }
 
-/// What a block carries.
+/// The body of a block: transactions, and messages from other groups.
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct Payload {
     /// Transactions, in order.
     #[borsh(deserialize_with = "bounded::<MAX_BATCHES, _, _>")]
     pub batches: Vec<Batch>,
-    /// What other groups say, in order, executed before the transactions.
+    /// Messages from other groups, executed in order before the transactions.
     #[borsh(deserialize_with = "bounded::<MAX_ENVELOPES, _, _>")]
     pub envelopes: Vec<Envelope>,
 }
 
 impl Payload {
-    /// The hash a header commits to: over both lists, each a Merkle list.
+    /// The payload root that a header commits to: a hash of the Merkle roots of the batches and of the envelopes.
     pub fn root(&self) -> Hash {
         Payload::root_of(&self.batches, &self.envelopes_root())
     }
 
-    /// The root of a payload of these batches whose envelopes have this root.
+    /// Computes a payload root from the batches and the Merkle root of the envelopes.
     pub fn root_of(batches: &[Batch], envelopes_root: &Hash) -> Hash {
         let batches: Vec<Hash> = batches.iter().map(Batch::digest).collect();
         let batches_root = merkle_list::root(&batches);
         sha256(&[b"witan payload", batches_root.as_bytes(), envelopes_root.as_bytes()])
     }
 
-    /// The root of its envelopes.
+    /// The Merkle root of the envelopes.
     pub fn envelopes_root(&self) -> Hash {
         let envelope = |envelope: &Envelope| sha256(&[b"witan envelope", &encode(envelope)]);
         merkle_list::root(&self.envelopes.iter().map(envelope).collect::<Vec<Hash>>())
     }
 
-    /// All transactions, in order of execution; none of batches that are only named.
+    /// The transactions of all inline batches, in execution order. Named batches are skipped.
     pub fn transactions(&self) -> impl Iterator<Item = &IdentifiedTransaction> {
         self.batches.iter().flat_map(Batch::transactions)
     }
 
-    /// The batches that are only named, in order.
+    /// The availability certificates of the named batches, in order.
     pub fn named(&self) -> impl Iterator<Item = &HeldBatch> {
         self.batches.iter().filter_map(Batch::named)
     }
 
-    /// Whether all that it carries is in it.
+    /// Whether all batches are inline.
     pub fn is_whole(&self) -> bool {
         self.named().next().is_none()
     }
 
-    /// Whether it carries nothing.
+    /// Whether the payload has no transactions, named batches or envelopes.
     pub fn is_empty(&self) -> bool {
         let is_empty = |batch: &Batch| batch.named().is_none() && batch.transactions().is_empty();
         self.batches.iter().all(is_empty) && self.envelopes.is_empty()
@@ -109,9 +109,9 @@ impl Wire for Payload {
 /// A header with its payload. Decoding does not prove that they belong together: [`Block::is_consistent`] does.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Block {
-    /// What is agreed on.
+    /// The header, which consensus agrees on.
     pub header: Header,
-    /// What it commits to.
+    /// The payload that the header commits to.
     pub payload: Payload,
 }
 
@@ -121,12 +121,12 @@ impl Block {
         self.header.id()
     }
 
-    /// Whether the payload is the one the header commits to, some of its batches perhaps by name alone.
+    /// Whether the payload matches the header's payload root. Batches may be inline or named.
     pub fn is_consistent(&self) -> bool {
         self.payload.root() == self.header.payload_root
     }
 
-    /// Whether it is all there, and what the header commits to.
+    /// Whether all batches are inline and the payload matches the header.
     pub fn is_whole(&self) -> bool {
         self.payload.is_whole() && self.is_consistent()
     }

@@ -1,4 +1,4 @@
-//! Changes of the configuration: what operators approve.
+//! Configuration changes, which operators approve.
 
 use crate::action::{Action, MAX_ACTION_BYTES};
 use crate::codec::{Wire, encode};
@@ -6,36 +6,36 @@ use crate::genesis::{Operators, Parameters};
 use crate::hash::{Hash, sha256};
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// A change of the configuration. It is signed whole, so that who approves it sees what is signed.
+/// A configuration change. An approval contains the whole change, so operators can see what they sign.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Change {
-    /// The version of the configuration that it makes: the next one.
+    /// The configuration version that the change creates: the current version plus one.
     pub version: u64,
-    /// What becomes other.
+    /// The content of the change.
     pub kind: ChangeKind,
 }
 
-/// What a change makes other. It names the whole new value, never a difference.
+/// The content of a change. Parameters and operators are replaced in full, never patched.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum ChangeKind {
-    /// The numbers that all groups go by.
+    /// New consensus parameters for all groups.
     Parameters(Parameters),
-    /// Who may change the configuration.
+    /// New operators and their approval threshold.
     Operators(Operators),
     /// A change to validators, engines or permissions.
     Action(Action),
 }
 
 impl Change {
-    /// Its short name, for people to compare.
+    /// The change's hash: a short identifier that operators can compare.
     pub fn hash(&self) -> Hash {
         sha256(&[b"witan change", &encode(self)])
     }
 
-    /// Judges whether it is possible while these parameters hold.
+    /// Validates the change against the current parameters, `now`.
     ///
     /// # Errors
-    /// The rule it breaks, for people.
+    /// A description of the violated rule.
     pub fn check(&self, now: &Parameters) -> Result<(), String> {
         match &self.kind {
             ChangeKind::Parameters(parameters) => parameters.check_change(now),
@@ -44,7 +44,7 @@ impl Change {
                     .into())
             }
             ChangeKind::Operators(operators) => operators.check(),
-            // Its validity depends on the membership, which the ledger holds.
+            // An action's validity depends on the membership, which the ledger holds.
             ChangeKind::Action(_) => Ok(()),
         }
     }

@@ -1,30 +1,30 @@
-//! The one wire format: borsh, which has exactly one encoding for each value, under a limit for each type.
+//! The wire format: borsh, which has exactly one encoding for each value, with a size limit for each type.
 //!
-//! Everything that is hashed, signed, stored or sent is encoded here. A decoder reads from a slice whose size was
-//! bounded before, refuses trailing bytes, and bounds each list and byte string by a named limit.
+//! Everything that is hashed, signed, stored or sent is encoded here. A decoder checks the input size first, rejects
+//! trailing bytes, and bounds each list and byte string by a named limit.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::io::{Error, ErrorKind, Read, Result as IoResult};
 
-/// Why bytes are not an encoding of the type asked for.
+/// A decoding failure.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// More bytes than any value of the type may take.
+    /// The input exceeds the type's size limit.
     #[error("{got} bytes, above the limit of {limit}")]
     TooLong {
-        /// Bytes given.
+        /// The size of the input, in bytes.
         got: usize,
-        /// Bytes allowed.
+        /// The limit, in bytes.
         limit: usize,
     },
-    /// Not an encoding: cut short, too long, an unknown variant, a length above its limit.
+    /// The input is truncated, or has trailing bytes, an unknown variant or a length above its limit.
     #[error("malformed: {0}")]
     Malformed(String),
 }
 
 /// A value with one canonical encoding of bounded length.
 pub trait Wire: BorshSerialize + BorshDeserialize + Sized {
-    /// The most bytes an encoding may have.
+    /// The maximum size of an encoding, in bytes.
     const MAX_BYTES: usize;
 
     /// The canonical encoding.
@@ -32,7 +32,7 @@ pub trait Wire: BorshSerialize + BorshDeserialize + Sized {
         encode(self)
     }
 
-    /// The value that `bytes` encode, all of them.
+    /// Decodes a value, which must consume all of `bytes`.
     ///
     /// # Errors
     /// If `bytes` are longer than `MAX_BYTES` or not the canonical encoding of a value.
@@ -46,19 +46,19 @@ pub trait Wire: BorshSerialize + BorshDeserialize + Sized {
 
 /// The canonical encoding of any borsh value. Writing to memory can't fail.
 pub fn encode<T: BorshSerialize + ?Sized>(value: &T) -> Vec<u8> {
-    // Counting is cheaper than to copy a block again each time that its room doubles.
+    // Computing the length first is cheaper than copying a block each time the buffer grows.
     let mut bytes = Vec::with_capacity(encoded_length(value));
     encode_onto(value, &mut bytes);
     bytes
 }
 
-/// How many bytes [`encode`] makes of a value, without making them.
+/// The length of [`encode`]'s output, computed without allocating it.
 #[expect(clippy::missing_panics_doc, reason = "lengths are far below u32::MAX")]
 pub fn encoded_length<T: BorshSerialize + ?Sized>(value: &T) -> usize {
     borsh::object_length(value).unwrap_or_else(|error| panic!("counting an encoding failed: {error}"))
 }
 
-/// [`encode`], behind what `bytes` hold already.
+/// Appends the canonical encoding of `value` to `bytes`.
 #[expect(clippy::missing_panics_doc, reason = "a Vec takes every byte; lengths are far below u32::MAX")]
 pub fn encode_onto<T: BorshSerialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
     match value.serialize(bytes) {
@@ -83,7 +83,7 @@ pub fn bounded<const LIMIT: usize, T: BorshDeserialize, R: Read>(reader: &mut R)
 /// Reads a byte string of at most `LIMIT` bytes; for `#[borsh(deserialize_with = ...)]`.
 ///
 /// # Errors
-/// If it is longer or cut short.
+/// If the string is longer than `LIMIT`, or truncated.
 pub fn bounded_bytes<const LIMIT: usize, R: Read>(reader: &mut R) -> IoResult<Vec<u8>> {
     let length = read_length::<LIMIT, R>(reader)?;
     let mut bytes = Vec::with_capacity(length.min(4096));

@@ -1,4 +1,4 @@
-//! Committees and quorums: who may vote in a group, and how many of them decide.
+//! Committees (the validator sets of groups), quorum sizes and quorum certificates.
 
 use crate::crypto::{PublicKey, Scheme, Signature, Signed};
 use crate::ids::ValidatorIndex;
@@ -9,9 +9,9 @@ use std::fmt;
 use std::mem;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The most validators a group may have.
+/// The maximum number of validators a group may have.
 pub const MAX_VALIDATORS: usize = 128;
-/// The size from which a group is *large*: it saves messages between all pairs of members, at some cost in latency.
+/// The size from which a group is *large*: it avoids all-to-all messages, at some cost in latency.
 pub const LARGE_GROUP: usize = 16;
 
 /// The fault model of a group.
@@ -56,23 +56,23 @@ impl fmt::Display for FaultModel {
     }
 }
 
-/// The validators of one group in one epoch, and the rule that makes a quorum of them.
+/// The validators of one group in one epoch, with the fault model that determines the quorum size.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Committee {
     keys: Arc<[PublicKey]>,
     faults: FaultModel,
     scheme: Scheme,
-    /// Where signatures are noted that are to be verified later.
+    /// If set, signatures are assumed valid and queued here for later verification.
     claims: Option<Claims>,
     cache: Option<VerifiedSignatures>,
 }
 
-/// What members are said to have signed, believed until all of it is verified together: that costs about half of verifying each
-/// signature by itself.
+/// A queue of signatures that are assumed valid until they are verified as one batch, which costs about half as much as
+/// verifying them individually.
 #[derive(Clone, Debug, Default)]
 pub struct Claims(Arc<Mutex<Vec<Claimed>>>);
 
-/// Signatures, with the cache that learns them if they are valid.
+/// Unverified signatures, and the cache to add them to if they are valid.
 type Claimed = (Vec<Signed>, Option<VerifiedSignatures>);
 
 impl PartialEq for Claims {
@@ -84,7 +84,7 @@ impl PartialEq for Claims {
 impl Eq for Claims {}
 
 impl Claims {
-    /// Whether all signatures noted until now are right. If not, whatever was believed for them has to be judged anew.
+    /// Drains the queue and verifies it. On `false`, every check that deferred a signature must be repeated.
     pub fn are_right(&self, scheme: Scheme) -> bool {
         let claimed = mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         // The messages of one batch often carry the same certificate.
@@ -98,7 +98,7 @@ impl Claims {
         are_valid
     }
 
-    fn note(&self, claimed: Claimed) {
+    fn defer(&self, claimed: Claimed) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(claimed);
     }
 }
@@ -109,13 +109,13 @@ impl Committee {
         Committee { keys: keys.into(), faults, scheme: Scheme::Ed25519, claims: None, cache: None }
     }
 
-    /// The same committee, its signatures judged under another scheme: for the simulator.
+    /// Sets the signature scheme, for the simulator.
     pub fn under(mut self, scheme: Scheme) -> Committee {
         self.scheme = scheme;
         self
     }
 
-    /// The same committee, which skips the signatures in `cache` and adds those that it verifies.
+    /// Attaches a cache. Verification skips the signatures in `cache`, and adds those that it finds valid.
     #[must_use]
     pub fn caching(self, cache: &VerifiedSignatures) -> Committee {
         Committee { cache: Some(cache.clone()), ..self }
@@ -126,22 +126,22 @@ impl Committee {
         self.cache.as_ref().map(VerifiedSignatures::counts).unwrap_or_default()
     }
 
-    /// The same committee, which believes whatever its members are said to have signed, and notes it in `claims`.
+    /// Returns a copy that defers verification: it accepts any member's signature, and queues it in `claims`.
     #[must_use]
     pub fn believing(&self, claims: &Claims) -> Committee {
         Committee { claims: Some(claims.clone()), ..self.clone() }
     }
 
-    /// Another committee, believed if this one is, and with this one's cache.
+    /// Returns a copy of `other` that uses this committee's [`Claims`] queue and signature cache, if any.
     #[must_use]
     pub fn believed_like_this(&self, other: &Committee) -> Committee {
         Committee { claims: self.claims.clone(), cache: self.cache.clone(), ..other.clone() }
     }
 
-    /// Whether a member signed this.
+    /// Whether `signature` is the signature of member `by` on `message`.
     pub fn is_signed(&self, by: ValidatorIndex, message: &[u8], signature: &Signature) -> bool {
         let Some(key) = self.key(by) else { return false };
-        self.first_wrong(vec![Signed { key: *key, message: message.to_vec(), signature: *signature }])
+        self.first_invalid(vec![Signed { key: *key, message: message.to_vec(), signature: *signature }])
             .is_none()
     }
 
@@ -151,7 +151,11 @@ impl Committee {
             let (key, message) = (*self.key(share.validator)?, share.outcome.signing_bytes());
             Some(Signed { key, message, signature: share.signature })
         };
-        shares.iter().map(item).collect::<Option<_>>().is_some_and(|items| self.first_wrong(items).is_none())
+        shares
+            .iter()
+            .map(item)
+            .collect::<Option<_>>()
+            .is_some_and(|items| self.first_invalid(items).is_none())
     }
 
     /// Adds signatures that the caller knows to be valid to the cache.
@@ -163,24 +167,24 @@ impl Committee {
         }
     }
 
-    /// The place of the first wrong signature among these.
-    fn first_wrong(&self, items: Vec<Signed>) -> Option<usize> {
-        let (places, items): (Vec<usize>, Vec<Signed>) = match &self.cache {
+    /// The index of the first invalid signature. Always `None` if verification is deferred.
+    fn first_invalid(&self, items: Vec<Signed>) -> Option<usize> {
+        let (indices, items): (Vec<usize>, Vec<Signed>) = match &self.cache {
             Some(cache) => cache.unknown(self.scheme, items).into_iter().unzip(),
             None => items.into_iter().enumerate().unzip(),
         };
         if let Some(claims) = &self.claims {
-            claims.note((items, self.cache.clone()));
+            claims.defer((items, self.cache.clone()));
             return None;
         }
-        let wrong = self.scheme.verify_batch(&items).first().and_then(|at| places.get(*at)).copied();
-        if let Some(cache) = self.cache.as_ref().filter(|_| wrong.is_none()) {
+        let invalid = self.scheme.verify_batch(&items).first().and_then(|at| indices.get(*at)).copied();
+        if let Some(cache) = self.cache.as_ref().filter(|_| invalid.is_none()) {
             cache.learn(self.scheme, &items);
         }
-        wrong
+        invalid
     }
 
-    /// How signatures of this committee are judged.
+    /// The signature scheme.
     pub fn scheme(&self) -> Scheme {
         self.scheme
     }
@@ -200,23 +204,23 @@ impl Committee {
         self.size() >= LARGE_GROUP
     }
 
-    /// The validators' places, ascending.
+    /// The validators' indices, in ascending order.
     pub fn validators(&self) -> impl Iterator<Item = ValidatorIndex> + use<> {
         let size = u16::try_from(self.keys.len()).unwrap_or(u16::MAX);
         (0..size).map(ValidatorIndex)
     }
 
-    /// The key of a validator, if there is such a place.
+    /// A validator's key, or `None` if the index is out of range.
     pub fn key(&self, validator: ValidatorIndex) -> Option<&PublicKey> {
         self.keys.get(validator.at())
     }
 
-    /// The place of a key.
+    /// The index of the validator with this key.
     pub fn place_of(&self, key: &PublicKey) -> Option<ValidatorIndex> {
-        self.validators().find(|place| self.key(*place) == Some(key))
+        self.validators().find(|index| self.key(*index) == Some(key))
     }
 
-    /// The most faulty members, f, that the group withstands.
+    /// The maximum number of faulty members that the group tolerates, f.
     pub fn max_faulty(&self) -> usize {
         match self.faults {
             FaultModel::Byzantine => self.keys.len().saturating_sub(1) / 3,
@@ -225,14 +229,14 @@ impl Committee {
         }
     }
 
-    /// The number of members whose word alone is not believed: `f`, or none where one signature seals.
+    /// A statement is trusted only if more than this many members make it: `f`, or 0 if the quorum size is 1.
     pub fn max_doubted(&self) -> usize {
         self.max_faulty().min(self.quorum().saturating_sub(1))
     }
 
-    /// How many members decide: any two quorums share an honest member. Byzantine: floor((n + f) / 2) + 1, which is
-    /// 2f + 1 only where n = 3f + 1; crash: a majority. Under failover one member seals, because all members of a view
-    /// decide.
+    /// The quorum size. Byzantine: floor((n + f) / 2) + 1, which can exceed 2f + 1 unless n = 3f + 1. Crash: a
+    /// majority. In both, any two quorums share an honest member. Failover: 1, because deciding a block already takes
+    /// all members of the view.
     pub fn quorum(&self) -> usize {
         match self.faults {
             FaultModel::Byzantine => (self.keys.len() + self.max_faulty()) / 2 + 1,
@@ -247,7 +251,7 @@ impl Committee {
 pub struct SignerSet(u128);
 
 impl SignerSet {
-    /// Adds a validator; one beyond [`MAX_VALIDATORS`] is ignored. Says whether it was new.
+    /// Adds a validator, and returns whether the set changed. Indices from [`MAX_VALIDATORS`] up are ignored.
     pub fn insert(&mut self, validator: ValidatorIndex) -> bool {
         let bit = 1_u128.checked_shl(u32::from(validator.0)).unwrap_or(0);
         let new = bit != 0 && self.0 & bit == 0;
@@ -260,7 +264,7 @@ impl SignerSet {
         self.0 & 1_u128.checked_shl(u32::from(validator.0)).unwrap_or(0) != 0
     }
 
-    /// How many are in the set.
+    /// The number of validators in the set.
     pub fn count(&self) -> usize {
         self.0.count_ones() as usize
     }
@@ -282,26 +286,26 @@ impl FromIterator<ValidatorIndex> for SignerSet {
     }
 }
 
-/// Why a quorum's signatures prove nothing.
+/// The reason why a quorum certificate is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
     /// Fewer signers than a quorum.
     #[error("{signers} signers, but the quorum is {quorum}")]
     NoQuorum {
-        /// Signers named.
+        /// The number of signers.
         signers: usize,
-        /// Signers needed.
+        /// The quorum size.
         quorum: usize,
     },
-    /// Signers and signatures don't pair up.
+    /// The numbers of signers and signatures differ.
     #[error("{signers} signers with {signatures} signatures")]
     Mismatch {
-        /// Signers named.
+        /// The number of signers.
         signers: usize,
-        /// Signatures given.
+        /// The number of signatures.
         signatures: usize,
     },
-    /// A signer who is no member.
+    /// A signer is not in the committee.
     #[error("validator {0} is not a committee member")]
     NotAMember(ValidatorIndex),
     /// A signature that does not verify.
@@ -309,10 +313,10 @@ pub enum CertificateError {
     BadSignature(ValidatorIndex),
 }
 
-/// Signatures of several validators: who, and their signatures in ascending order of place.
+/// The signers of a quorum certificate, and their signatures in ascending order of validator index.
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct QuorumSignatures {
-    /// Who signed.
+    /// The validators that signed.
     pub signers: SignerSet,
     /// Their signatures, in the order of [`SignerSet::iter`].
     #[borsh(deserialize_with = "crate::codec::bounded::<MAX_VALIDATORS, _, _>")]
@@ -320,17 +324,17 @@ pub struct QuorumSignatures {
 }
 
 impl QuorumSignatures {
-    /// Puts signatures together: the first of each validator; one beyond [`MAX_VALIDATORS`] is dropped.
+    /// Collects the first signature of each validator. Indices from [`MAX_VALIDATORS`] up are dropped.
     pub fn collect(parts: impl IntoIterator<Item = (ValidatorIndex, Signature)>) -> QuorumSignatures {
-        let mut by_place = std::collections::BTreeMap::new();
+        let mut by_index = std::collections::BTreeMap::new();
         for (validator, signature) in parts {
             if validator.at() < MAX_VALIDATORS {
-                by_place.entry(validator).or_insert(signature);
+                by_index.entry(validator).or_insert(signature);
             }
         }
         QuorumSignatures {
-            signers: by_place.keys().copied().collect(),
-            signatures: by_place.into_values().collect(),
+            signers: by_index.keys().copied().collect(),
+            signatures: by_index.into_values().collect(),
         }
     }
 
@@ -339,10 +343,10 @@ impl QuorumSignatures {
         self.signers.iter().zip(self.signatures.iter().copied())
     }
 
-    /// Checks that a quorum of `committee` signed, where `message` gives the bytes each signed.
+    /// Checks that a quorum of `committee` signed. `message` returns the bytes that a given validator signed.
     ///
     /// # Errors
-    /// If there is no quorum, a signer is no member, or a signature is wrong.
+    /// If there is no quorum, a signer is not a member, or a signature is missing, surplus or invalid.
     pub fn verify(
         &self,
         committee: &Committee,
@@ -360,9 +364,9 @@ impl QuorumSignatures {
             Ok(Signed { key: *key, message: message(validator), signature })
         };
         let items: Vec<Signed> = self.iter().map(item).collect::<Result<_, CertificateError>>()?;
-        match committee.first_wrong(items) {
-            Some(wrong) => {
-                let signer = self.signers.iter().nth(wrong).unwrap_or_default();
+        match committee.first_invalid(items) {
+            Some(invalid) => {
+                let signer = self.signers.iter().nth(invalid).unwrap_or_default();
                 Err(CertificateError::BadSignature(signer))
             }
             None => Ok(()),

@@ -32,7 +32,7 @@ pub const MAX_METHOD_BYTES: usize = 64;
 pub const MAX_FUEL: u64 = 5_000_000;
 /// The maximum size of a key in a contract's storage.
 pub const MAX_DATA_KEY_BYTES: usize = 160;
-/// The maximum size of an op's output and events. Each event counts 4 bytes more.
+/// The maximum total size of an op's output and events, counting 4 bytes of overhead per event.
 pub const MAX_RESULT_BYTES: usize = 16 * 1024;
 
 /// The account of the contract that `creator` deploys with this salt.
@@ -69,7 +69,7 @@ impl Wire for Descriptor {
     const MAX_BYTES: usize = 4 + 32 + 4 + 33;
 }
 
-/// The result of a deploy, an upgrade or a call. A receipt has it as a read of the contract's [`result_key`].
+/// The result of a deploy, an upgrade or a call. It appears in the receipt as a read of the contract's [`result_key`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct CallResult {
     /// The least fuel with which the op succeeds.
@@ -77,7 +77,7 @@ pub struct CallResult {
     /// The contract's output.
     #[borsh(deserialize_with = "bounded_bytes::<MAX_RESULT_BYTES, _>")]
     pub output: Vec<u8>,
-    /// The number of events that the contract had emitted before these; 0 if there are none here.
+    /// The number of events that the contract emitted before this op, or 0 if `events` is empty.
     pub first_event: u64,
     /// The events, in order.
     #[borsh(deserialize_with = "bounded::<{ MAX_RESULT_BYTES / 4 }, _, _>")]
@@ -116,7 +116,7 @@ impl Op {
 }
 
 impl Transaction {
-    /// Whether it deploys, upgrades or calls a contract.
+    /// Whether the transaction deploys, upgrades or calls a contract.
     pub fn has_contract_ops(&self) -> bool {
         self.ops.iter().any(|op| op.fuel().is_some())
     }

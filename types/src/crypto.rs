@@ -1,8 +1,8 @@
 //! Keys and signatures, with domain separation.
 //!
-//! Every signature is judged by ZIP-215 (<https://zips.z.cash/zip-0215>), alone or in a batch, by one
-//! implementation (ed25519-zebra), so that two nodes can't differ on what is valid. What is signed always starts with
-//! a [`Domain`]: a vote can't be replayed in another group, epoch or role.
+//! Every signature is verified under ZIP-215 (<https://zips.z.cash/zip-0215>), singly or in a batch, by one
+//! implementation (ed25519-zebra), so nodes can't disagree on validity. Every signed message starts with a [`Domain`],
+//! so a vote can't be replayed in another group, epoch or role.
 
 use crate::codec::encode_onto;
 use crate::genesis::EngineKind;
@@ -16,7 +16,7 @@ use rand_chacha::rand_core::SeedableRng as _;
 use std::fmt;
 use zeroize::Zeroize;
 
-/// An ed25519 public key in its 32-byte encoding. Holding one says nothing about its validity: verification does.
+/// An ed25519 public key in its 32-byte encoding. The bytes are not validated until a signature is verified.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
 pub struct PublicKey(pub [u8; 32]);
 
@@ -27,7 +27,7 @@ impl std::hash::Hash for PublicKey {
     }
 }
 
-/// The field's order, 2^255 - 19, little endian, with another last byte first.
+/// The field order 2^255 - 19 in little endian, with its least significant byte (0xed) replaced by `first`.
 const fn field_order_with(first: u8) -> [u8; 32] {
     let mut bytes = [0xff; 32];
     (bytes[0], bytes[31]) = (first, 0x7f);
@@ -40,8 +40,8 @@ const fn small(number: u8) -> [u8; 32] {
     bytes
 }
 
-/// The y of each point of small order, little endian, without the bit for the sign of x: 0, 1, -1, those of order 8, and 0 and 1
-/// once more above the field's order, which ZIP-215 takes as well.
+/// The y coordinates of all small-order points, in little endian without the sign bit of x: 0, 1, -1, the two of order
+/// 8, and the non-canonical encodings of 0 and 1 (plus the field order), which ZIP-215 also accepts.
 const SMALL_ORDER: [[u8; 32]; 7] = [
     small(0),
     small(1),
@@ -59,8 +59,8 @@ const SMALL_ORDER: [[u8; 32]; 7] = [
 ];
 
 impl PublicKey {
-    /// Whether it belongs to everybody: it has no secret, and ZIP-215 takes one signature under it for any message. 32 zero
-    /// bytes are such a key. Nothing may be owned or decided by one.
+    /// Whether the key is a small-order point, such as 32 zero bytes. Under ZIP-215 anyone can forge its signature on
+    /// any message, so it must never authorize a transaction or a vote.
     pub fn is_of_small_order(&self) -> bool {
         let mut y = self.0;
         y[31] &= 0x7f;
@@ -94,7 +94,7 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// What a signature is for.
+/// The purpose of a signature.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Role {
     /// A client's transaction. Group and epoch are zero: any group may execute it.
@@ -103,18 +103,18 @@ pub enum Role {
     Seal,
     /// A consensus message: the engine, its wire version and its message kind.
     Engine {
-        /// Which engine.
+        /// The engine.
         engine: EngineKind,
         /// The engine's wire version.
         version: u16,
         /// The engine's own number for the kind of message.
         message: u8,
     },
-    /// A validator's word that it holds a batch of transactions.
+    /// A validator's acknowledgement that it stores a batch of transactions.
     Batch,
 }
 
-/// Where a signature counts: the first part of everything that is signed.
+/// The context in which a signature is valid. It precedes every signed statement.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Domain {
     /// The network.
@@ -123,11 +123,11 @@ pub struct Domain {
     pub group: GroupId,
     /// The epoch, or 0 for a transaction.
     pub epoch: Epoch,
-    /// What for.
+    /// The purpose of the signature.
     pub role: Role,
 }
 
-/// The first bytes of everything signed for Witan, so that a key shared with another system can't be tricked.
+/// The prefix of every signed message. It prevents cross-protocol replay if a key is also used in another system.
 pub const SIGNING_PREFIX: &[u8; 8] = b"witan\0v1";
 
 impl Domain {
@@ -142,7 +142,7 @@ impl Domain {
         Domain { chain, group: GroupId(0), epoch: Epoch(0), role: Role::Transaction }
     }
 
-    /// The bytes to sign for `statement` here: prefix, domain, statement.
+    /// The bytes to sign for `statement` in this domain: the prefix, the domain and the statement.
     pub fn signing_bytes<T: BorshSerialize + ?Sized>(&self, statement: &T) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(512);
         bytes.extend_from_slice(SIGNING_PREFIX);
@@ -152,10 +152,10 @@ impl Domain {
     }
 }
 
-/// One signature with what it claims to sign: an item of a batch.
+/// A signature with its key and message: one item of a batch verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Signed {
-    /// Who is said to have signed.
+    /// The key of the claimed signer.
     pub key: PublicKey,
     /// The whole signed bytes, domain included.
     pub message: Vec<u8>,
@@ -163,18 +163,18 @@ pub struct Signed {
     pub signature: Signature,
 }
 
-/// How signatures are made and judged. A network is always [`Scheme::Ed25519`]: genesis can't say otherwise.
+/// A signature scheme. Real networks always use [`Scheme::Ed25519`]: genesis can't select another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Scheme {
     /// Ed25519 under ZIP-215.
     #[default]
     Ed25519,
-    /// A keyed hash anyone can compute, for the simulator alone, where it makes most seeds 100 times faster.
+    /// An insecure hash of the public key and message. Simulator only: it makes most runs 100 times faster.
     StandIn,
 }
 
 impl Scheme {
-    /// Whether `signature` is `key`'s on `message`.
+    /// Whether `signature` is a valid signature on `message` under `key`.
     pub fn verify(self, key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
         match self {
             Scheme::StandIn => stand_in(key, message) == *signature,
@@ -183,15 +183,15 @@ impl Scheme {
         }
     }
 
-    /// Checks many signatures at once, at about half the cost each, and returns the positions of the wrong ones,
-    /// ascending. The verdict on each item is exactly [`Scheme::verify`]'s: a batch that fails is bisected.
+    /// Verifies a batch, at about half the cost per signature, and returns the indices of the invalid items in
+    /// ascending order. A failed batch is bisected, so each item gets the same result as from [`Scheme::verify`].
     pub fn verify_batch(self, items: &[Signed]) -> Vec<usize> {
-        let mut wrong = Vec::new();
-        self.bisect(items, 0, &mut wrong);
-        wrong
+        let mut invalid = Vec::new();
+        self.bisect(items, 0, &mut invalid);
+        invalid
     }
 
-    /// Whether none of them is wrong, without a search for those that are.
+    /// Whether all signatures are valid. Unlike [`Scheme::verify_batch`], this does not locate the invalid ones.
     pub fn are_all_valid(self, items: &[Signed]) -> bool {
         match items {
             [] => true,
@@ -200,15 +200,15 @@ impl Scheme {
         }
     }
 
-    fn bisect(self, items: &[Signed], offset: usize, wrong: &mut Vec<usize>) {
+    fn bisect(self, items: &[Signed], offset: usize, invalid: &mut Vec<usize>) {
         if let [item] = items {
             if !self.verify(&item.key, &item.message, &item.signature) {
-                wrong.push(offset);
+                invalid.push(offset);
             }
         } else if !items.is_empty() && !self.all_valid(items) {
             let (left, right) = items.split_at(items.len() / 2);
-            self.bisect(left, offset, wrong);
-            self.bisect(right, offset + left.len(), wrong);
+            self.bisect(left, offset, invalid);
+            self.bisect(right, offset + left.len(), invalid);
         }
     }
 
@@ -218,16 +218,16 @@ impl Scheme {
                 items.iter().all(|item| self.verify(&item.key, &item.message, &item.signature))
             }
             Scheme::Ed25519 => {
-                let mut together = BatchVerifier::default();
-                items.iter().for_each(|item| together.add(item, &sha256(&[&item.message])));
-                together.are_valid()
+                let mut verifier = BatchVerifier::default();
+                items.iter().for_each(|item| verifier.add(item, &sha256(&[&item.message])));
+                verifier.are_valid()
             }
         }
     }
 }
 
-/// Bytes of a batch's transcript that are hashed as one, beside others.
-const HASHED_AS_ONE: usize = 1_024;
+/// A batch's transcript is split into chunks of this size, so that they can be hashed in parallel SIMD lanes.
+const TRANSCRIPT_CHUNK_BYTES: usize = 1_024;
 
 /// Ed25519 signatures that are verified together.
 #[derive(Default)]
@@ -237,7 +237,7 @@ pub(crate) struct BatchVerifier {
 }
 
 impl BatchVerifier {
-    /// Adds one, with the SHA-256 of what is said to be signed.
+    /// Queues a signature. `digest` must be the SHA-256 of `item.message`.
     pub(crate) fn add(&mut self, item: &Signed, digest: &Hash) {
         let key = ed25519_zebra::VerificationKeyBytes::from(item.key.0);
         let signature = ed25519_zebra::Signature::from(item.signature.0);
@@ -247,10 +247,11 @@ impl BatchVerifier {
         self.transcript.extend_from_slice(digest.as_bytes());
     }
 
-    /// Whether all of them are right. The coefficients of their linear combination must be out of the signers' control; drawn
-    /// from hashes of the whole batch they are, and the same batch is judged the same way in every run.
+    /// Whether all queued signatures are valid. The coefficients of the linear combination derive from a hash of the
+    /// whole batch, so signers cannot choose them and the result is deterministic.
     pub(crate) fn are_valid(self) -> bool {
-        let parts = sha256_each(&self.transcript.chunks(HASHED_AS_ONE).collect::<Vec<_>>(), |part| part);
+        let parts =
+            sha256_each(&self.transcript.chunks(TRANSCRIPT_CHUNK_BYTES).collect::<Vec<_>>(), |part| part);
         let parts: Vec<u8> = parts.iter().flat_map(|hash| hash.0).collect();
         let seed = sha256(&[b"witan batch verification", &parts]);
         self.verifier.verify(ChaCha20Rng::from_seed(seed.0)).is_ok()
@@ -303,7 +304,7 @@ impl SecretKey {
         matches!(self.secret, Secret::Remote(_))
     }
 
-    /// The same key, signing under another scheme: for the simulator.
+    /// Sets the signature scheme, for the simulator.
     pub fn under(mut self, scheme: Scheme) -> SecretKey {
         self.scheme = scheme;
         self

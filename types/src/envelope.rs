@@ -1,4 +1,4 @@
-//! Envelopes: what one group says to another, in the order of their channel, proved by the sender's seal.
+//! Envelopes: messages from one group to another, in channel order, authenticated by the sender's seal.
 
 use crate::codec::{Wire, bounded, encode};
 use crate::hash::{Hash, sha256};
@@ -8,28 +8,28 @@ use crate::seal::Seal;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::io::{Read, Result as IoResult};
 
-/// The most messages that one block may have for one other group.
+/// The maximum number of messages that one block may send to one group.
 pub const MAX_ENVELOPE_MESSAGES: usize = 4096;
-/// The most bytes of one message: a prepare carries a whole transaction, a vote what it read.
+/// The maximum size of a message. A prepare carries a whole transaction, and a vote carries the values read.
 pub const MAX_MESSAGE_BYTES: usize = 320 * 1024;
-/// The most bytes that the contents of an envelope may take.
+/// The maximum size of the contents of an envelope, in bytes.
 pub const MAX_CONTENTS_BYTES: usize = 640 * 1024;
 
-/// Everything that one block of a group says to one other group.
+/// All messages that one block sends to one other group.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Contents {
     /// The receiving group.
     pub destination: GroupId,
-    /// The place of the first message in the channel; places count from 0, without gaps.
+    /// The position of the first message in the channel. Positions count from 0, without gaps.
     pub first: u64,
-    /// How many messages of the receiver's own channel back the sender has consumed: the receiver may forget those.
+    /// Cumulative acknowledgement: the number of messages consumed from the receiver, which may now discard them.
     pub consumed: u64,
-    /// The messages, in order. None if the block only tells what was consumed.
+    /// The messages, in order. Empty if the envelope is only an acknowledgement.
     #[borsh(deserialize_with = "messages")]
     pub messages: Vec<Vec<u8>>,
 }
 
-/// One message, its length bounded.
+/// A message whose length is limited during decoding.
 struct Message(Vec<u8>);
 
 impl BorshDeserialize for Message {
@@ -44,12 +44,12 @@ fn messages<R: Read>(reader: &mut R) -> IoResult<Vec<Vec<u8>>> {
 }
 
 impl Contents {
-    /// The leaf that stands for them in the block's outbox root.
+    /// The leaf hash of these contents in the Merkle list of the block's outbox.
     pub fn leaf(&self) -> Hash {
         sha256(&[b"witan outbox", &encode(self)])
     }
 
-    /// The place after the last message.
+    /// The channel position after the last message.
     pub fn next(&self) -> u64 {
         self.first.saturating_add(self.messages.len() as u64)
     }
@@ -59,14 +59,14 @@ impl Wire for Contents {
     const MAX_BYTES: usize = MAX_CONTENTS_BYTES;
 }
 
-/// What a block of a group says to another group, with all that is needed to prove it.
+/// A block's messages to another group, with the seal and Merkle proof that authenticate them.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Envelope {
     /// The seal of the sender's block.
     pub seal: Seal,
-    /// What it says.
+    /// The messages and the acknowledgement.
     pub contents: Contents,
-    /// The way from there to the outbox root in the seal.
+    /// The inclusion proof of `contents` under the seal's outbox root.
     pub proof: ListProof,
 }
 
@@ -76,7 +76,7 @@ impl Envelope {
         self.seal.outcome.group
     }
 
-    /// Whether the seal covers the contents. That the seal itself is a quorum's is for the caller to know.
+    /// Whether the seal covers the contents. The caller must verify the seal's signatures separately.
     pub fn is_consistent(&self) -> bool {
         self.proof.root(&self.contents.leaf()) == Some(self.seal.outcome.outbox_root)
     }

@@ -1,4 +1,4 @@
-//! Forced writes, with which a devnet takes on another network's state. `docs/protocol.md`, "Forced writes", has the rules.
+//! Forced writes, which copy another network's state into a devnet. See "Forced writes" in `docs/protocol.md`.
 
 use crate::account::Account;
 use crate::codec::{bounded, bounded_bytes, encoded_length};
@@ -7,7 +7,7 @@ use crate::genesis::Genesis;
 use crate::transaction::{Key, MAX_VALUE_BYTES, Op, Transaction, TransactionError, check_ttl};
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// The most items that fit into a list, each of which has a length of four bytes.
+/// The maximum number of items in a list. Even an empty item takes four bytes, for its length prefix.
 pub const MAX_FORCED_ITEMS: usize = MAX_VALUE_BYTES / size_of::<u32>();
 
 /// The value of an [`Op::Force`].
@@ -24,7 +24,7 @@ pub enum ForcedValue {
         /// The bytes.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
         bytes: Vec<u8>,
-        /// Their lifetime from the time of the block that writes them, in milliseconds.
+        /// The TTL in milliseconds, from the time of the block that writes the value.
         ttl_ms: u64,
     },
 }
@@ -44,14 +44,14 @@ impl ForcedValue {
 }
 
 impl Genesis {
-    /// The only account that may force writes: the first one with a balance, if this is a devnet.
+    /// The only account that may force writes: the first in `balances`. `None` unless this is a devnet.
     pub fn forcing_account(&self) -> Option<Account> {
         self.balances.first().filter(|_| self.devnet).map(|it| it.account)
     }
 }
 
 impl Transaction {
-    /// Whether it has a forced write.
+    /// Whether the transaction contains a forced write.
     pub fn is_forced(&self) -> bool {
         self.ops.iter().any(is_forced)
     }
@@ -61,13 +61,13 @@ fn is_forced(op: &Op) -> bool {
     matches!(op, Op::Force { .. } | Op::ForceContract { .. })
 }
 
-/// Refuses forced writes beside other ops or under checks.
+/// Rejects a transaction that combines forced writes with checks or other kinds of ops.
 pub(crate) fn check_alone(transaction: &Transaction) -> Result<(), TransactionError> {
     let is_alone = || transaction.checks.is_empty() && transaction.ops.iter().all(is_forced);
     if !transaction.is_forced() || is_alone() { Ok(()) } else { Err(TransactionError::ForceAlone) }
 }
 
-/// Refuses balances, which must be conserved, and a contract's descriptor and code, which must match each other.
+/// Rejects writes to balances, which must be conserved, and to a contract's descriptor and code, which must match.
 pub(crate) fn check_write(key: &Key, value: &ForcedValue) -> Result<(), TransactionError> {
     let is_allowed = if state_owner(key).is_some() {
         matches!(value, ForcedValue::Bytes(_))

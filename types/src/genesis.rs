@@ -22,14 +22,14 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// The most groups that genesis may list, the root group included.
+/// The maximum number of groups that genesis may list, the root group included.
 pub const MAX_GROUPS: usize = 65;
 /// The maximum number of groups in a network's life, including retired ones, whose IDs are never reused.
 pub const MAX_GROUP_IDS: usize = 256;
-/// The most followers that genesis may list.
+/// The maximum number of followers that genesis may list.
 pub const MAX_FOLLOWERS: usize = 1024;
 
-/// The most bytes that the name of a validator may have.
+/// The maximum size of the name of a validator, in bytes.
 pub const MAX_NAME_BYTES: usize = 64;
 
 /// A consensus engine.
@@ -63,7 +63,7 @@ pub enum EngineKind {
 }
 
 impl EngineKind {
-    /// Every engine there is.
+    /// All engines.
     pub const ALL: [EngineKind; 5] = [
         EngineKind::HotStuff,
         EngineKind::Pbft,
@@ -72,7 +72,7 @@ impl EngineKind {
         EngineKind::PrimaryBackup,
     ];
 
-    /// Its name for people, who must see wherever members are trusted not to lie: `raft (crash)`.
+    /// The display name. It shows the fault model if the engine trusts its members, as in `raft (crash)`.
     pub fn label(self) -> String {
         match self.faults() {
             FaultModel::Byzantine => self.to_string(),
@@ -89,7 +89,7 @@ impl EngineKind {
         }
     }
 
-    /// The protocol version that introduced it.
+    /// The protocol version that introduced this engine.
     pub fn protocol(self) -> u32 {
         match self {
             EngineKind::HotStuff | EngineKind::Pbft | EngineKind::Raft => FIRST_PROTOCOL,
@@ -97,12 +97,12 @@ impl EngineKind {
         }
     }
 
-    /// Whether the root group manages its views, and therefore cannot run it.
+    /// Whether this engine uses the root group as its view service. The root group cannot run such an engine itself.
     pub fn has_views(self) -> bool {
         self.faults() == FaultModel::Failover
     }
 
-    /// The root group's engine in a network that was asked to run this one throughout.
+    /// The root group's engine if this engine is requested for all groups: Paxos replaces primary-backup.
     pub fn for_root(self) -> EngineKind {
         if self.has_views() { EngineKind::Paxos } else { self }
     }
@@ -120,7 +120,7 @@ impl fmt::Display for EngineKind {
     }
 }
 
-/// A name that no engine has.
+/// An unrecognized engine name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown engine {0:?}: expected hotstuff, pbft, raft, paxos or primary-backup")]
 pub struct UnknownEngine(pub String);
@@ -227,45 +227,45 @@ pub enum GenesisError {
     /// Too few or too many validators.
     #[error("genesis lists {0} validators; expected 1 to {MAX_VALIDATORS}")]
     ValidatorCount(usize),
-    /// A validator's name above [`MAX_NAME_BYTES`].
+    /// A validator's name is longer than [`MAX_NAME_BYTES`].
     #[error("the validator name {0:?} is longer than {MAX_NAME_BYTES} bytes")]
     Name(String),
-    /// A key that anybody can sign under, such as one of zeros.
+    /// A validator has a small-order key, such as all zeros, whose signatures anyone can forge.
     #[error("validator {0} has a small-order key, whose signatures anyone can forge: generate a new key")]
     NobodysKey(String),
     /// A key or node id that two validators share.
     #[error("validators {0} and {1} share a key or a node id")]
     SharedKey(String, String),
-    /// A list of followers that admits nobody else or the wrong number.
+    /// The follower list is too long, repeats a node, includes a validator, or is given for an open network.
     #[error("followers: {0}")]
     Followers(String),
-    /// Groups that are not 0, 1, 2, ..., or too many.
+    /// The groups are not numbered 0, 1, 2, ..., include no shard, or are too many.
     #[error(
         "groups must be numbered 0 (root), 1, 2, ... in order, with at least one shard and at most \
          {MAX_GROUPS} groups"
     )]
     Groups,
-    /// Members that are no validators, or listed out of order, or none.
+    /// A member list is empty, not strictly ascending, out of range, or given for the root group.
     #[error(
         "the members of group {0} must be a non-empty, ascending list of validator indexes, counted from 0; \
          the root group must list no members, because it includes all validators"
     )]
     Members(GroupId),
-    /// Operators who could never agree, or of whom one would count twice.
+    /// The operators fail [`Operators::check`], for example with a duplicate account or an unreachable threshold.
     #[error("operators: {0}")]
     Operators(String),
-    /// Raft without permission.
+    /// A group runs Raft in a network that is not permissioned.
     #[error(
         "group {0} runs raft, which does not tolerate Byzantine members: set \"permissioned\": true in genesis"
     )]
     RaftNeedsPermission(GroupId),
-    /// An account listed twice, or balances above u128.
+    /// An account is listed twice, or the sum of the balances overflows `u128`.
     #[error("{0}")]
     Balances(String),
-    /// A parameter without sense.
+    /// A parameter is out of range.
     #[error("parameter {0}")]
     Parameter(&'static str),
-    /// A crash-fault engine other than Raft without permission.
+    /// A group runs a crash-fault engine other than Raft in a network that is not permissioned.
     #[error(
         "group {0} runs {1}, which does not tolerate Byzantine members: set \"permissioned\": true in genesis"
     )]
@@ -301,8 +301,8 @@ impl Genesis {
         let Some(group) = self.groups.iter().find(|entry| entry.id == group) else { return Vec::new() };
         match &group.members {
             None => self.validators.iter().collect(),
-            Some(places) => {
-                places.iter().filter_map(|place| self.validators.get(usize::from(*place))).collect()
+            Some(indices) => {
+                indices.iter().filter_map(|index| self.validators.get(usize::from(*index))).collect()
             }
         }
     }
@@ -313,7 +313,7 @@ impl Genesis {
         self.engine(group).map(|engine| Committee::new(keys, engine.faults()))
     }
 
-    /// The nodes that may connect; none lets anyone.
+    /// The nodes that may connect, or `None` if the network is open to all.
     pub fn admitted(&self) -> Option<Vec<NodeId>> {
         let listed = self.validators.iter().map(|validator| validator.node);
         self.permissioned.then(|| listed.chain(self.followers.iter().copied()).collect())

@@ -1,4 +1,4 @@
-//! Signed transactions that know their id: found out once, when they come in, and never again.
+//! Signed transactions with a cached id, which is computed once on arrival.
 
 use crate::codec::bounded;
 use crate::crypto::{BatchVerifier, Scheme};
@@ -10,8 +10,8 @@ use std::io::{Read, Result, Write};
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A signed transaction with its id and the bytes of its encoding. It can't be changed, so they are always its own; clones
-/// share it. On the wire it is the transaction alone: who reads it finds out the rest.
+/// A signed transaction with its cached id and encoded size. It is immutable, so they stay correct, and clones share
+/// the transaction. Only the transaction is encoded: decoding recomputes the id and size.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct IdentifiedTransaction {
     id: TxId,
@@ -20,7 +20,7 @@ pub struct IdentifiedTransaction {
 }
 
 impl IdentifiedTransaction {
-    /// Finds out the ids of many at once, which may take a fraction of the time.
+    /// Computes the ids of many transactions at once, which is much faster on some CPUs.
     pub fn each(transactions: Vec<SignedTransaction>) -> Vec<IdentifiedTransaction> {
         let mut sizes = Vec::with_capacity(transactions.len());
         let ids = sha256_each(&transactions, |signed| {
@@ -33,27 +33,27 @@ impl IdentifiedTransaction {
         transactions.into_iter().zip(ids).zip(sizes).map(identified).collect()
     }
 
-    /// Its id.
+    /// The transaction's id.
     pub fn id(&self) -> TxId {
         self.id
     }
 
-    /// Bytes of its encoding, signature included.
+    /// The encoded size in bytes, including the signature.
     pub fn size(&self) -> usize {
         self.size
     }
 
-    /// Whether each of these is signed by its signer, verified as one batch: at half the cost or less of one after the other.
+    /// Whether all signatures are valid. They are verified as one batch, at half the cost of separate checks or less.
     pub fn are_signed(scheme: Scheme, transactions: &[&IdentifiedTransaction]) -> bool {
         if scheme == Scheme::StandIn {
             return transactions.iter().all(|known| known.verify(scheme));
         }
-        let mut together = BatchVerifier::default();
+        let mut verifier = BatchVerifier::default();
         for known in transactions {
-            // Its id is the hash of what is signed.
-            together.add(&known.signed(), &known.id.0);
+            // A transaction's id is the hash of its signing bytes.
+            verifier.add(&known.signed(), &known.id.0);
         }
-        transactions.is_empty() || together.are_valid()
+        transactions.is_empty() || verifier.are_valid()
     }
 }
 
@@ -102,7 +102,7 @@ mod tests {
     use crate::{Account, ChainId, Op, SecretKey, Transaction};
 
     #[test]
-    fn it_knows_what_the_transaction_would_say_and_is_that_transaction_on_the_wire() {
+    fn id_size_and_encoding_match_the_signed_transaction() {
         let secret = SecretKey::from_seed([7; 32]);
         let transaction = Transaction {
             chain: ChainId::default(),

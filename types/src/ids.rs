@@ -1,11 +1,11 @@
-//! Names of things: each its own type, so that a block id can't stand where a transaction id belongs.
+//! Identifiers. Each has its own type, so that a block id can't be passed as a transaction id.
 
 use crate::hash::{Hash, ParseHashError};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A block's place in its group's chain. The base block of a group (genesis) has height 0.
+/// A block's position in its group's chain. The base block of a group (genesis) has height 0.
 pub type Height = u64;
 
 macro_rules! hash_id {
@@ -37,7 +37,7 @@ macro_rules! hash_id {
 }
 
 hash_id!(
-    /// One network: the hash of its genesis. Part of everything that is signed.
+    /// Identifies a network by the hash of its genesis. Every signed message includes it.
     ChainId
 );
 hash_id!(
@@ -45,7 +45,7 @@ hash_id!(
     BlockId
 );
 hash_id!(
-    /// The hash of the bytes a transaction's signer signs. The signature is no part of it.
+    /// The hash of a transaction's signing bytes, which exclude the signature.
     TxId
 );
 hash_id!(
@@ -92,7 +92,7 @@ number_id!(
 );
 
 impl ValidatorIndex {
-    /// The place as an index into the committee's list.
+    /// The index as a `usize`.
     pub fn at(self) -> usize {
         usize::from(self.0)
     }

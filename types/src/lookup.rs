@@ -1,5 +1,5 @@
-//! A map that is asked and never walked. What hashes decide stays inside: no order of theirs can reach an outcome, so pure
-//! rooms may use it where a sorted map would cost a dozen comparisons of 32 bytes a look.
+//! A hash map without iteration. Its random order cannot affect any result, so deterministic crates may use it where a
+//! sorted map would cost a dozen 32-byte comparisons per lookup.
 
 #![expect(clippy::disallowed_types, reason = "nothing here iterates over it")]
 
@@ -9,8 +9,8 @@ use std::collections::HashMap;
 use std::fmt;
 use std::hash::Hash;
 
-/// Keys and what they stand for. Where a key lands follows from a secret of the process that nobody outside sees anything of, so
-/// whoever chooses keys can't make them collide.
+/// A hash map that cannot be iterated. Its hasher has a random seed that is never exposed outside the process, so an
+/// attacker can't choose colliding keys.
 #[derive(Clone)]
 pub struct Lookup<K, V> {
     entries: HashMap<K, V, RandomState>,
@@ -29,7 +29,7 @@ impl<K, V> fmt::Debug for Lookup<K, V> {
 }
 
 impl<K: Eq + Hash, V> Lookup<K, V> {
-    /// What a key stands for.
+    /// Returns the value of `key`.
     pub fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -37,7 +37,7 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         self.entries.get(key)
     }
 
-    /// The same, to be changed.
+    /// Returns a mutable reference to the value of `key`.
     pub fn get_mut<Q: Eq + Hash + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -45,7 +45,7 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         self.entries.get_mut(key)
     }
 
-    /// Whether there is such a key.
+    /// Whether the map contains `key`.
     pub fn contains<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -53,17 +53,17 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         self.entries.contains_key(key)
     }
 
-    /// Lets a key stand for something, and gives back what it stood for before.
+    /// Sets the value of `key`, and returns the previous value.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         self.entries.insert(key, value)
     }
 
-    /// The value of a key, which `make` provides if it has none.
+    /// Returns the value of `key`, first inserting `make()` if the key is absent.
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
         self.entries.entry(key).or_insert_with(make)
     }
 
-    /// Takes a key out, with what it stood for.
+    /// Removes `key`, and returns its value.
     pub fn remove<Q: Eq + Hash + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -71,17 +71,17 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         self.entries.remove(key)
     }
 
-    /// Takes all out, and keeps the room that they took for others.
+    /// Removes all entries, and keeps the allocated capacity.
     pub fn clear(&mut self) {
         self.entries.clear();
     }
 
-    /// How many keys there are.
+    /// The number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there is none.
+    /// Whether the map has no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

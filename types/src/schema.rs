@@ -1,10 +1,10 @@
-//! JSON Schemas of the names and numbers that JSON carries as text.
+//! JSON Schemas of the identifiers and numbers that are encoded as strings.
 
 use crate::{Account, BlockId, ChainId, Hash, NodeId, PublicKey, TxId};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::borrow::Cow;
 
-/// Describes types that are written as text, under their names in documents.
+/// Implements `JsonSchema` for string-encoded types, given each type's schema name, pattern and description.
 macro_rules! written_as_text {
     ($($type:ident $name:literal $pattern:literal $about:literal;)*) => {$(
         impl JsonSchema for $type {

@@ -1,7 +1,6 @@
-//! Seals: what came out of executing a decided block, signed by a quorum.
+//! Seals: the result of executing a decided block, signed by a quorum.
 //!
-//! A seal has one form under every engine. Whatever needs trust (sync, light clients, messages between groups)
-//! checks seals and nothing else.
+//! A seal has the same form under every engine. Sync, light clients and messages between groups rely only on seals.
 
 use crate::block::{Block, Header};
 use crate::codec::Wire;
@@ -49,11 +48,11 @@ impl Wire for Outcome {
 /// One validator's signature on a result.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SealShare {
-    /// What came out.
+    /// The execution result.
     pub outcome: Outcome,
-    /// Who says so.
+    /// The signer's index in the committee.
     pub validator: ValidatorIndex,
-    /// Its signature.
+    /// The signature over [`Outcome::signing_bytes`].
     pub signature: Signature,
 }
 
@@ -64,7 +63,7 @@ impl SealShare {
         SealShare { outcome, validator, signature }
     }
 
-    /// Whether the named member signed it.
+    /// Whether the signature is valid for the member at index `validator`.
     pub fn verify(&self, committee: &Committee) -> bool {
         committee.is_signed(self.validator, &self.outcome.signing_bytes(), &self.signature)
     }
@@ -74,28 +73,28 @@ impl Wire for SealShare {
     const MAX_BYTES: usize = 400;
 }
 
-/// A quorum's signatures on a result: proof that the block is final and what came out of it.
+/// A quorum's signatures on an outcome. They prove that the block is final, and certify its execution result.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Seal {
-    /// What came out.
+    /// The execution result.
     pub outcome: Outcome,
-    /// Who signed it.
+    /// The signers and their signatures.
     pub signatures: QuorumSignatures,
 }
 
 impl Seal {
-    /// Checks that a quorum of `committee` signed. That it is the committee of the seal's chain, group and epoch is
-    /// for the caller to know.
+    /// Checks that a quorum of `committee` signed. The caller must pass the committee of the seal's chain, group and
+    /// epoch.
     ///
     /// # Errors
-    /// If the signatures are not a quorum's.
+    /// If the signatures do not form a valid quorum certificate.
     pub fn verify(&self, committee: &Committee) -> Result<(), CertificateError> {
         let message = self.outcome.signing_bytes();
         self.signatures.verify(committee, |_| message.clone())
     }
 
-    /// Adds the signatures to the committee's [cache](Committee::caching) without a check. The caller must have verified
-    /// them against the same keys.
+    /// Adds the signatures to the committee's [cache](Committee::caching) without a check. The caller must have
+    /// verified them against the same keys.
     pub fn cache_as_verified(&self, committee: &Committee) {
         committee.cache(&self.outcome.signing_bytes(), &self.signatures);
     }
@@ -115,7 +114,7 @@ pub struct SealedHeader {
 }
 
 impl SealedHeader {
-    /// Whether the seal is about this header.
+    /// Whether the seal's outcome refers to this header. Signatures are not verified.
     pub fn is_consistent(&self) -> bool {
         let (header, outcome) = (&self.header, &self.seal.outcome);
         outcome.block_id == header.id()
@@ -130,7 +129,7 @@ impl Wire for SealedHeader {
     const MAX_BYTES: usize = Header::MAX_BYTES + Seal::MAX_BYTES;
 }
 
-/// A whole block with its seal: what a node that catches up fetches.
+/// A full block with its seal, as fetched by a node that is catching up.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SealedBlock {
     /// The block.

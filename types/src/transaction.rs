@@ -1,4 +1,4 @@
-//! Transactions: what clients sign.
+//! Transactions: atomic lists of checks and ops, signed by clients.
 
 use crate::account::Account;
 use crate::action::{
@@ -15,21 +15,20 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::borrow::Cow;
 use std::fmt;
 
-/// The most bytes a state key may have; it has at least one.
+/// The maximum size of a state key. The minimum is one byte.
 pub const MAX_KEY_BYTES: usize = 256;
-/// The most bytes a value may have.
+/// The maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
-/// The most ops in a transaction; it has at least one. A contract op counts twice, because it can use two keys.
+/// The maximum number of ops in a transaction (minimum: 1). A contract op counts twice, because it can use two keys.
 pub const MAX_OPS: usize = 128;
-/// The most checks in a transaction.
+/// The maximum number of checks in a transaction.
 pub const MAX_CHECKS: usize = 128;
-/// The most bytes a signed transaction may take.
+/// The maximum size of a signed transaction, in bytes.
 pub const MAX_TRANSACTION_BYTES: usize = 128 * 1024;
 /// The longest TTL of a key: 3,650 days, in milliseconds.
 pub const MAX_TTL_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
-/// Bytes of a signature.
 const SIGNATURE_BYTES: usize = 64;
-/// Bytes before the transaction in what its signer signs: prefix and domain.
+/// The size of the prefix and domain that precede a transaction in its signing bytes.
 const SIGNING_DOMAIN_BYTES: usize = 53;
 
 /// A state key: 1 to 256 bytes.
@@ -49,18 +48,18 @@ impl From<&str> for Key {
 }
 
 impl Key {
-    /// Where an account's balance stands. Only transfers change it.
+    /// The key of an account's balance. Only transfers, including those of contract calls, change its value.
     pub fn balance_of(account: &Account) -> Key {
         Key(format!("@{account}/balance").into_bytes())
     }
 
-    /// Whether it is one of those under which a group keeps what it must remember of transactions with other groups: they
-    /// start with a zero byte, and no transaction may use them.
+    /// Whether the key starts with a zero byte. Such keys hold the ledger's internal records, such as the state of
+    /// cross-shard transactions, and no transaction may use them.
     pub fn is_reserved(&self) -> bool {
         self.0.first() == Some(&0)
     }
 
-    /// The account between `@` and `/`, as text, if the key belongs to one.
+    /// The `<account>` text of a key that starts with `@<account>/`. It is not validated as an address.
     pub fn owner(&self) -> Option<&str> {
         let rest = self.0.strip_prefix(b"@")?;
         let end = rest.iter().position(|byte| *byte == b'/')?;
@@ -85,7 +84,7 @@ pub enum Check {
     Value {
         /// The key.
         key: Key,
-        /// What it must hold.
+        /// The expected value.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
         value: Vec<u8>,
     },
@@ -93,14 +92,14 @@ pub enum Check {
     Version {
         /// The key.
         key: Key,
-        /// Its version.
+        /// The expected version.
         version: u128,
     },
     /// The account has at least this balance.
     Balance {
         /// The account.
         account: Account,
-        /// At least this.
+        /// The lowest balance that passes.
         at_least: u128,
     },
     /// The key holds a counter of at least this value. An absent key counts as 0.
@@ -117,8 +116,8 @@ pub enum Check {
         /// The highest value that passes.
         bound: i128,
     },
-    /// Always passes, and selects three-phase commit if the transaction spans shards. Its other shards then release their
-    /// locks even while the coordinator's shard is down.
+    /// Always passes, and selects three-phase commit if the transaction spans shards. The participants then release
+    /// their locks even while the coordinator's shard is down.
     ThreePhase,
 }
 
@@ -149,7 +148,7 @@ pub enum Op {
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
         value: Vec<u8>,
     },
-    /// Removes a key; nothing if it is absent.
+    /// Removes a key, if it exists.
     Delete {
         /// The key.
         key: Key,
@@ -166,14 +165,14 @@ pub enum Op {
     Add {
         /// The key.
         key: Key,
-        /// What to add; may be negative.
+        /// The amount to add; may be negative.
         delta: i128,
     },
     /// Moves balance from the signer.
     Transfer {
         /// The recipient.
         to: Account,
-        /// How much.
+        /// The amount to transfer.
         amount: u128,
     },
     /// Reads a key into the receipt.
@@ -181,10 +180,10 @@ pub enum Op {
         /// The key.
         key: Key,
     },
-    /// Approves a change of the configuration, as one of its operators. Alone in its transaction, which is the root
-    /// group's.
+    /// Approves a configuration change as an operator. It must be the transaction's only op, and executes in the root
+    /// group.
     Approve {
-        /// Which change.
+        /// The change to approve.
         change: Change,
     },
     /// Sets a key that expires. A later `Put` makes it permanent.
@@ -204,11 +203,11 @@ pub enum Op {
         /// Its lifetime from the time of the block that renews it: 1 to [`MAX_TTL_MS`] milliseconds.
         ttl_ms: u64,
     },
-    /// Like `Add`, but fails unless the result is within bounds. Unlike a check, it lets other adds share the key.
+    /// Like `Add`, but fails unless the result is within bounds. Unlike a check, it allows concurrent adds to the key.
     AddBounded {
         /// The key.
         key: Key,
-        /// What to add; may be negative.
+        /// The amount to add; may be negative.
         delta: i128,
         /// The lowest permitted result.
         min: i128,
@@ -222,12 +221,12 @@ pub enum Op {
         /// The WebAssembly module.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
         code: Vec<u8>,
-        /// The account that may upgrade it. Without one, the code is final.
+        /// The account that may upgrade the contract. `None` makes the code immutable.
         admin: Option<Account>,
         /// The input of `_init`.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
         input: Vec<u8>,
-        /// The most fuel that it may use.
+        /// The op's fuel limit.
         fuel: u64,
     },
     /// Replaces a contract's code and admin, and runs the new code's `_migrate`. Only the admin may sign it.
@@ -237,12 +236,12 @@ pub enum Op {
         /// The WebAssembly module.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
         code: Vec<u8>,
-        /// The account that may upgrade it. Without one, the code is final.
+        /// The account that may upgrade the contract. `None` makes the code immutable.
         admin: Option<Account>,
         /// The input of `_migrate`.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
         input: Vec<u8>,
-        /// The most fuel that it may use.
+        /// The op's fuel limit.
         fuel: u64,
     },
     /// Runs a method of a contract.
@@ -255,34 +254,34 @@ pub enum Op {
         /// The method's input.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_INPUT_BYTES, _>")]
         input: Vec<u8>,
-        /// The most fuel that it may use.
+        /// The op's fuel limit.
         fuel: u64,
         /// The amount that moves from the signer to the contract.
         deposit: u128,
         /// The amount that moves from the contract to the signer. The method must pay exactly this.
         withdraw: u128,
     },
-    /// Sets a key whoever owns it. Only the [`forcing_account`](crate::Genesis::forcing_account) of a devnet may sign it.
+    /// Sets a key of any owner. Only a devnet's [`forcing_account`](crate::Genesis::forcing_account) may sign.
     Force {
         /// The key: neither a balance, nor a contract's descriptor or code.
         key: Key,
         /// Its new value.
         value: ForcedValue,
     },
-    /// Sets a contract's code and admin without running it, under the same condition as `Force`.
+    /// Sets a contract's code and admin without running the code. Only a devnet's forcing account may sign.
     ForceContract {
         /// The contract, which need not exist.
         contract: Account,
         /// The WebAssembly module.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
         code: Vec<u8>,
-        /// The account that may upgrade it. Without one, the code is final.
+        /// The account that may upgrade the contract. `None` makes the code immutable.
         admin: Option<Account>,
     },
 }
 
 impl Op {
-    /// An add whose result must respect the given bounds; a plain one if there are none.
+    /// Builds an `AddBounded`, or a plain `Add` if neither bound is given.
     pub fn add_within(key: Key, delta: i128, min: Option<i128>, max: Option<i128>) -> Op {
         match (min, max) {
             (None, None) => Op::Add { key, delta },
@@ -307,29 +306,29 @@ impl Op {
     }
 }
 
-/// What a client wants done: all of it or nothing.
+/// A client's checks and ops, which apply atomically.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Transaction {
     /// The chain id.
     pub chain: ChainId,
-    /// Who signs.
+    /// The account that signs the transaction.
     pub signer: Account,
-    /// Tells apart two transactions that want the same.
+    /// Distinguishes otherwise identical transactions.
     pub salt: u64,
-    /// Void in blocks whose time is above this; Unix milliseconds.
+    /// The expiry in Unix milliseconds. The transaction is invalid in blocks with a later time.
     pub expires_at_ms: u64,
-    /// All must hold before.
+    /// The preconditions, which must all hold before any op runs.
     #[borsh(deserialize_with = "bounded::<MAX_CHECKS, _, _>")]
     pub checks: Vec<Check>,
-    /// Done in order.
+    /// The operations, executed in order.
     #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")]
     pub ops: Vec<Op>,
 }
 
-/// Why a transaction is refused for its form.
+/// The reason why a transaction is malformed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionError {
-    /// Signed bytes above [`MAX_TRANSACTION_BYTES`].
+    /// The signed transaction is larger than [`MAX_TRANSACTION_BYTES`].
     #[error("the transaction has {0} bytes, above the limit of {MAX_TRANSACTION_BYTES}")]
     TooLarge(usize),
     /// No ops.
@@ -338,21 +337,21 @@ pub enum TransactionError {
     /// More ops or checks than allowed.
     #[error("the transaction has {ops} ops and {checks} checks; the limits are {MAX_OPS} and {MAX_CHECKS}")]
     TooMany {
-        /// Ops given.
+        /// The number of ops, with each contract op counted twice.
         ops: usize,
-        /// Checks given.
+        /// The number of checks.
         checks: usize,
     },
-    /// A key of a length that no key has.
+    /// A key is empty, or longer than [`MAX_KEY_BYTES`].
     #[error("a key has {0} bytes; expected 1 to {MAX_KEY_BYTES}")]
     KeyLength(usize),
     /// A value above [`MAX_VALUE_BYTES`].
     #[error("a value has {0} bytes, above the limit of {MAX_VALUE_BYTES}")]
     ValueTooLarge(usize),
-    /// A signer whose signature anybody can make.
+    /// The signer has a small-order key, whose signatures anyone can forge.
     #[error("account {0} is a small-order key, which is not allowed to sign")]
     NobodysAccount(Account),
-    /// An approval beside other ops or under checks.
+    /// An approval is combined with checks or other ops.
     #[error("an approve op must be the only op of its transaction, with no checks")]
     ApproveAlone,
     /// A write under another account or to a balance, or any use of a reserved key.
@@ -361,7 +360,7 @@ pub enum TransactionError {
     /// A TTL of zero, or above [`MAX_TTL_MS`].
     #[error("a TTL is {0} ms; expected 1 to {MAX_TTL_MS}")]
     Ttl(u64),
-    /// A bounded add that no result satisfies.
+    /// A bounded add whose `min` exceeds its `max`.
     #[error("the add to key {0:?} has a min above its max")]
     EmptyBounds(Key),
     /// More than [`MAX_CONTRACT_OPS`] deploys, upgrades and calls.
@@ -376,12 +375,12 @@ pub enum TransactionError {
     /// An input above [`MAX_INPUT_BYTES`].
     #[error("an input has {0} bytes, above the limit of {MAX_INPUT_BYTES}")]
     InputTooLarge(usize),
-    /// A name that no method can have.
+    /// An invalid method name.
     #[error(
         "{0:?} is not a method name: use up to {MAX_METHOD_BYTES} letters, digits and _, not starting with _"
     )]
     MethodName(String),
-    /// A forced write beside other ops or under checks.
+    /// A forced write is combined with checks or other kinds of ops.
     #[error("a transaction with a forced write must have no other kind of op, and no checks")]
     ForceAlone,
     /// A forced list without items.
@@ -400,19 +399,19 @@ impl Transaction {
         TxId(sha256(&[&self.signing_bytes()]))
     }
 
-    /// Signs it.
+    /// Signs the transaction.
     pub fn sign(self, key: &SecretKey) -> SignedTransaction {
         let signature = key.sign_bytes(&self.signing_bytes());
         SignedTransaction { transaction: self, signature }
     }
 
-    /// Bytes of the encoding with a signature.
+    /// The encoded size in bytes, including a signature.
     fn signed_size(&self) -> usize {
-        // Counting can't fail.
+        // Computing the length can't fail.
         borsh::object_length(self).unwrap_or(usize::MAX).saturating_add(SIGNATURE_BYTES)
     }
 
-    /// Whether it uses three-phase commit if it spans shards.
+    /// Whether the transaction requests three-phase commit, which applies only if it spans shards.
     pub fn is_three_phase(&self) -> bool {
         self.checks.iter().any(|check| matches!(check, Check::ThreePhase))
     }
@@ -422,7 +421,7 @@ impl Transaction {
         self.checks.iter().filter(|check| !matches!(check, Check::ThreePhase))
     }
 
-    /// The change that it approves, if that is all it does.
+    /// The approved change, if the transaction consists of a single approval.
     pub fn approves(&self) -> Option<&Change> {
         match self.ops.as_slice() {
             [Op::Approve { change }] if self.checks.is_empty() => Some(change),
@@ -430,7 +429,7 @@ impl Transaction {
         }
     }
 
-    /// The action that it approves, if that is all it does.
+    /// The approved action, if the transaction consists of a single approval of an action.
     pub fn action(&self) -> Option<&crate::Action> {
         match &self.approves()?.kind {
             crate::ChangeKind::Action(action) => Some(action),
@@ -438,7 +437,7 @@ impl Transaction {
         }
     }
 
-    /// The oldest protocol version that has all its checks and ops.
+    /// The oldest protocol version that supports all of the transaction's checks and ops.
     pub fn protocol(&self) -> u32 {
         // No wildcards: a new op or check must not compile without a version.
         let of_op = |op: &Op| match op {
@@ -458,18 +457,18 @@ impl Transaction {
         self.ops.iter().map(of_op).chain(self.checks.iter().map(of_check)).fold(of_action, u32::max)
     }
 
-    /// Judges everything but signature, chain and time: size, counts, lengths, and who may write which key.
+    /// Validates size, counts, lengths and key ownership, but not the signature, chain or expiry.
     ///
     /// # Errors
-    /// The first rule it breaks.
+    /// The first violated rule.
     pub fn check_form(&self) -> Result<(), TransactionError> {
         self.check_form_of(self.signed_size())
     }
 
-    /// [`Transaction::check_form`] for whoever knows the bytes of the encoding with a signature.
+    /// Like [`Transaction::check_form`], for callers that already know the encoded size including the signature.
     ///
     /// # Errors
-    /// The first rule it breaks.
+    /// The first violated rule.
     pub fn check_form_of(&self, signed_size: usize) -> Result<(), TransactionError> {
         if self.signer.0.is_of_small_order() {
             return Err(TransactionError::NobodysAccount(self.signer));
@@ -486,9 +485,9 @@ impl Transaction {
             return Err(TransactionError::ApproveAlone);
         }
         force::check_alone(self)?;
-        self.checks.iter().try_for_each(check_check)?;
+        self.checks.iter().try_for_each(check_condition)?;
         self.ops.iter().try_for_each(|op| self.check_op(op))?;
-        // Decoding bounds a transaction that travels alone, but not one inside a payload.
+        // Decoding enforces this limit on a standalone transaction, but not on one inside a payload.
         match signed_size {
             0..=MAX_TRANSACTION_BYTES => Ok(()),
             size => Err(TransactionError::TooLarge(size)),
@@ -497,17 +496,17 @@ impl Transaction {
 
     fn check_op(&self, op: &Op) -> Result<(), TransactionError> {
         match op {
-            Op::Put { key, value } => self.check_write(key).and(value_length(value)),
-            Op::Append { key, item } => self.check_write(key).and(value_length(item)),
+            Op::Put { key, value } => self.check_write(key).and(check_value(value)),
+            Op::Append { key, item } => self.check_write(key).and(check_value(item)),
             Op::PutExpiring { key, value, ttl_ms } => {
-                self.check_write(key).and(value_length(value)).and(check_ttl(*ttl_ms))
+                self.check_write(key).and(check_value(value)).and(check_ttl(*ttl_ms))
             }
             Op::Renew { key, ttl_ms } => self.check_write(key).and(check_ttl(*ttl_ms)),
             Op::AddBounded { key, min, max, .. } if min > max => {
                 Err(TransactionError::EmptyBounds(key.clone()))
             }
             Op::Delete { key } | Op::Add { key, .. } | Op::AddBounded { key, .. } => self.check_write(key),
-            Op::Get { key } => usable(key),
+            Op::Get { key } => check_key(key),
             Op::Transfer { .. } | Op::Approve { .. } => Ok(()),
             Op::Deploy { code, input, .. } | Op::Upgrade { code, input, .. } => {
                 contract::check_code(code).and(contract::check_input(input))
@@ -515,14 +514,14 @@ impl Transaction {
             Op::Call { method, input, .. } => {
                 contract::check_method(method).and(contract::check_input(input))
             }
-            Op::Force { key, value } => usable(key).and_then(|()| force::check_write(key, value)),
+            Op::Force { key, value } => check_key(key).and_then(|()| force::check_write(key, value)),
             Op::ForceContract { code, .. } => contract::check_code(code),
         }
     }
 
-    /// A key under `@<account>/` is written by that account alone, and a balance by transfers alone.
+    /// Only the owner may write a key under `@<account>/`, and only transfers may change a balance.
     fn check_write(&self, key: &Key) -> Result<(), TransactionError> {
-        usable(key)?;
+        check_key(key)?;
         if key.0.first() != Some(&b'@') {
             return Ok(());
         }
@@ -534,19 +533,19 @@ impl Transaction {
     }
 }
 
-fn check_check(check: &Check) -> Result<(), TransactionError> {
+fn check_condition(check: &Check) -> Result<(), TransactionError> {
     match check {
         Check::Absent { key }
         | Check::Exists { key }
         | Check::Version { key, .. }
         | Check::AtLeast { key, .. }
-        | Check::AtMost { key, .. } => usable(key),
-        Check::Value { key, value } => usable(key).and(value_length(value)),
+        | Check::AtMost { key, .. } => check_key(key),
+        Check::Value { key, value } => check_key(key).and(check_value(value)),
         Check::Balance { .. } | Check::ThreePhase => Ok(()),
     }
 }
 
-fn usable(key: &Key) -> Result<(), TransactionError> {
+fn check_key(key: &Key) -> Result<(), TransactionError> {
     match key.0.len() {
         1..=MAX_KEY_BYTES if key.is_reserved() => Err(TransactionError::ForbiddenKey(key.clone())),
         1..=MAX_KEY_BYTES => Ok(()),
@@ -558,21 +557,21 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), TransactionError> {
     if (1..=MAX_TTL_MS).contains(&ttl_ms) { Ok(()) } else { Err(TransactionError::Ttl(ttl_ms)) }
 }
 
-fn value_length(value: &[u8]) -> Result<(), TransactionError> {
+fn check_value(value: &[u8]) -> Result<(), TransactionError> {
     if value.len() > MAX_VALUE_BYTES { Err(TransactionError::ValueTooLarge(value.len())) } else { Ok(()) }
 }
 
 /// A transaction with its signer's signature.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SignedTransaction {
-    /// What is wanted.
+    /// The transaction.
     pub transaction: Transaction,
     /// The signer's signature over [`Transaction::signing_bytes`].
     pub signature: Signature,
 }
 
 impl SignedTransaction {
-    /// Bytes of the encoding of a transaction whose signer signed this message.
+    /// The encoded size of a signed transaction whose signing bytes are `message`.
     pub(crate) fn size_with(message: &[u8]) -> usize {
         message.len().saturating_sub(SIGNING_DOMAIN_BYTES) + SIGNATURE_BYTES
     }
@@ -582,7 +581,7 @@ impl SignedTransaction {
         self.transaction.id()
     }
 
-    /// The item to verify, alone or in a batch.
+    /// The key, message and signature, for single or batch verification.
     pub fn signed(&self) -> Signed {
         let PublicKey(key) = self.transaction.signer.0;
         Signed { key: PublicKey(key), message: self.transaction.signing_bytes(), signature: self.signature }
@@ -594,7 +593,7 @@ impl SignedTransaction {
         scheme.verify(&signed.key, &signed.message, &signed.signature)
     }
 
-    /// Bytes of the encoding.
+    /// The encoded size in bytes.
     pub fn size(&self) -> usize {
         self.transaction.signed_size()
     }

@@ -1,7 +1,7 @@
 //! A cache of validators' signatures that were found valid.
 //!
 //! Certificates repeat the signatures of votes, and many messages repeat a certificate. Each signer has its own
-//! entries, so a Byzantine validator that signs without end evicts only its own.
+//! capacity, so a Byzantine validator that floods the cache evicts only its own entries.
 
 use crate::crypto::{PublicKey, Scheme, Signature, Signed};
 use crate::hash::{Hash, sha256};
@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The capacity of each of a signer's two generations. When the newer one fills, the older one is discarded.
 const GENERATION: usize = 56;
-/// The maximum number of signers, twice the validators of a network. Reaching it clears the cache.
+/// The maximum number of signers: twice `MAX_VALIDATORS`. A further signer clears the cache.
 const MAX_SIGNERS: usize = 256;
 
-/// The cache. Clones share it, and all are equal, because its contents never change a verdict.
+/// A cache of valid signatures, shared by its clones. All caches compare equal, because they never affect a result.
 #[derive(Clone, Debug, Default)]
 pub struct VerifiedSignatures(Arc<Mutex<State>>);
 
@@ -21,9 +21,9 @@ pub struct VerifiedSignatures(Arc<Mutex<State>>);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct SignatureCounts {
-    /// The signatures that were looked up.
+    /// The number of signatures looked up.
     pub presented: u64,
-    /// Those that were not cached, and so had to be verified.
+    /// The number of signatures that missed the cache, and so had to be verified.
     pub verified: u64,
 }
 
@@ -91,7 +91,7 @@ impl VerifiedSignatures {
     }
 }
 
-/// Hashes each item's message. The signers of a certificate mostly share one, which is hashed once.
+/// Hashes each item's message. Consecutive equal messages, as in most certificates, are hashed only once.
 fn digests(items: &[Signed]) -> Vec<Hash> {
     let runs = items.chunk_by(|one, next| one.message == next.message);
     runs.flat_map(|run| run.first().map(|first| vec![sha256(&[&first.message]); run.len()]))

@@ -1,7 +1,7 @@
 //! Views of a primary-backup shard: the members that hold every block, and their primary.
 //!
-//! The root group's ledger changes views, and the engine obeys them. Within an epoch a view only ever loses members, so each
-//! of its members belonged to all earlier views and holds every block that they decided.
+//! The root group's ledger decides view changes, and the engine follows them. Within an epoch, views only lose members,
+//! so each current member belonged to all earlier views and holds every block decided in them.
 
 use crate::committee::SignerSet;
 use crate::ids::ValidatorIndex;
@@ -27,7 +27,8 @@ impl View {
 
     /// The next view, without the members that `reporter` suspects. The reporter becomes its primary.
     ///
-    /// Returns `None` unless a member reports other members, and either is the primary or suspects it.
+    /// Returns `None` unless the reporter is a member, suspects only other members (at least one), and either is the
+    /// primary or suspects the primary.
     pub fn after(&self, reporter: ValidatorIndex, suspects: &[ValidatorIndex]) -> Option<View> {
         let is_valid = self.members.contains(reporter)
             && !suspects.is_empty()
@@ -58,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn other_reports_change_nothing() {
+    fn invalid_reports_do_not_change_the_view() {
         let view = after(View::first(4), 0, &[3]).unwrap();
         for (reporter, suspects) in [(3, &[0][..]), (0, &[]), (0, &[0]), (0, &[3]), (0, &[500]), (1, &[2])] {
             assert_eq!(after(view, reporter, suspects), None, "{reporter} suspects {suspects:?}");

@@ -36,7 +36,7 @@ macro_rules! causes {
             /// Every cause, in the order of their tags.
             pub const ALL: &[CallCause] = &[$(CallCause::$variant),*];
 
-            /// Its name in the API.
+            /// The cause's name in the API.
             pub fn name(self) -> &'static str {
                 match self {
                     $(CallCause::$variant => $name,)*

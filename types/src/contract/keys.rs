@@ -20,17 +20,17 @@ pub fn descriptor_key(contract: &Account) -> Key {
     key(DESCRIPTOR, contract, &[])
 }
 
-/// The keys of a contract's module. The second holds what does not fit into one value.
+/// The two keys that store a contract's module. The second holds the bytes that do not fit into the first value.
 pub fn code_keys(contract: &Account) -> [Key; 2] {
     [b"/0", b"/1"].map(|part| key(CODE, contract, &[part]))
 }
 
-/// The state key of a key in a contract's storage. With an empty one, it is the prefix of all.
+/// The state key for `name` in a contract's storage. An empty `name` gives the prefix of all its storage keys.
 pub fn data_key(contract: &Account, name: &[u8]) -> Key {
     key(DATA, contract, &[b"/", name])
 }
 
-/// The key of the number of a contract's events, a little-endian `u64`.
+/// The key of a contract's event count, a little-endian `u64`.
 pub fn event_count_key(contract: &Account) -> Key {
     key(EVENTS, contract, &[])
 }
@@ -45,7 +45,7 @@ pub fn result_owner(key: &[u8]) -> Option<Account> {
     str::from_utf8(key.strip_prefix(RESULT)?.strip_prefix(b"{")?.strip_suffix(b"}")?).ok()?.parse().ok()
 }
 
-/// The contract in a key of this kind, if its address is in canonical form, and the rest of the key.
+/// Splits a key with the prefix `kind` into its contract and the remainder. The address must be in canonical form.
 fn split<'a>(kind: &[u8], key: &'a Key) -> Option<(Account, &'a [u8])> {
     let tagged = key.0.strip_prefix(kind)?.strip_prefix(b"{")?;
     let (address, rest) = tagged.split_at_checked(tagged.iter().position(|byte| *byte == b'}')?)?;
@@ -53,25 +53,25 @@ fn split<'a>(kind: &[u8], key: &'a Key) -> Option<(Account, &'a [u8])> {
     (contract.to_string().as_bytes() == address).then_some((contract, rest.get(1..)?))
 }
 
-/// The contract to whose descriptor or code a key belongs.
+/// The contract that owns this descriptor key or code key.
 pub fn module_owner(key: &Key) -> Option<Account> {
     split(DESCRIPTOR, key).or_else(|| split(CODE, key)).map(|(contract, _)| contract)
 }
 
-/// The contract to whose storage or event count a key belongs.
+/// The contract that owns this storage key or event count key.
 pub(crate) fn state_owner(key: &Key) -> Option<Account> {
     let data = split(DATA, key).filter(|(_, rest)| rest.starts_with(b"/"));
     data.or_else(|| split(EVENTS, key).filter(|(_, rest)| rest.is_empty())).map(|(contract, _)| contract)
 }
 
-/// The descriptor that guards a key of a contract's code, storage or event count.
+/// For a key of a contract's code, storage or event count, the descriptor key whose lock covers it.
 pub fn descriptor_key_of(key: &Key) -> Option<Key> {
     let rest = GUARDED.iter().find_map(|kind| key.0.strip_prefix(*kind))?;
     let end = rest.iter().position(|byte| *byte == b'}')?;
     Some(Key([DESCRIPTOR, rest.get(..=end)?].concat()))
 }
 
-/// The prefixes of the keys that a descriptor guards; none for any other key.
+/// The key prefixes that a lock on `descriptor` covers. Empty if that is not a descriptor key.
 pub fn guarded_prefixes(descriptor: &Key) -> impl Iterator<Item = Key> {
     let tag = descriptor.0.strip_prefix(DESCRIPTOR);
     tag.into_iter().flat_map(|tag| GUARDED.map(|kind| Key([kind, tag].concat())))

@@ -1,4 +1,4 @@
-//! How genesis writes keys, accounts and amounts in JSON.
+//! Serde adapters for the keys, accounts and amounts in genesis JSON.
 
 /// 32-byte values as `0x` hex in JSON.
 pub(crate) mod hex32 {
@@ -104,7 +104,7 @@ pub(crate) mod text {
     }
 }
 
-/// Lists of values that are written as text each.
+/// Lists of values, each as a string in JSON.
 pub(crate) mod text_list {
     use serde::de::Error as _;
     use serde::{Deserialize as _, Deserializer, Serializer};

@@ -1,4 +1,4 @@
-//! Who may change a network's configuration.
+//! Operators: the accounts that may change a network's configuration.
 
 use super::json::text_list;
 use crate::account::Account;
@@ -7,7 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The most operators of a network.
+/// The maximum number of operators of a network.
 pub const MAX_OPERATORS: usize = 64;
 
 /// The accounts that may change the configuration together.
@@ -25,20 +25,20 @@ pub struct Operators {
 }
 
 impl Operators {
-    /// Whether there are none, so that nothing can be changed.
+    /// Whether there are no operators, which makes the configuration immutable.
     pub fn is_empty(&self) -> bool {
         self.accounts.is_empty()
     }
 
-    /// Whether an account is one of them.
+    /// Whether `account` is an operator.
     pub fn contains(&self, account: &Account) -> bool {
         self.accounts.contains(account)
     }
 
-    /// Judges them.
+    /// Validates the accounts and the threshold.
     ///
     /// # Errors
-    /// The rule they break, for people.
+    /// A description of the violated rule.
     pub fn check(&self) -> Result<(), String> {
         let count = self.accounts.len();
         if count > MAX_OPERATORS {

@@ -1,4 +1,4 @@
-//! The numbers on which all validators agree.
+//! The consensus parameters, which all validators share.
 
 use crate::block::MAX_PAYLOAD_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -9,7 +9,7 @@ use std::time::Duration;
 const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
 /// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
 const BLOCKS_PER_TIMEOUT: u64 = 4;
-/// Clients use half of the lifetime, which then outlasts several failed leaders.
+/// View timeouts per maximum transaction lifetime. Clients use half, which still outlasts several failed leaders.
 const TIMEOUTS_PER_LIFETIME: u64 = 16;
 
 /// Parameters shared by all validators.
@@ -72,19 +72,19 @@ impl Parameters {
         }
     }
 
-    /// Lengthens a wait for blocks, which suits the default parameters, in proportion to a longer base timeout. That
-    /// timeout never changes and bounds every later block time, so the parameters of genesis give the right result.
+    /// Scales `wait`, chosen for the default parameters, by the ratio of the base timeout to its default, but never
+    /// down. The base timeout is immutable and bounds the block time, so the genesis parameters always suffice.
     pub fn scale(&self, wait: Duration) -> Duration {
         Duration::from_millis(self.scale_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)))
     }
 
-    /// [`Parameters::scale`] in milliseconds. Slot moves execute with it, so its results must never change.
+    /// [`Parameters::scale`] in milliseconds. Executing slot moves depends on its results, so they must never change.
     pub fn scale_ms(&self, wait_ms: u64) -> u64 {
         (wait_ms.saturating_mul(self.base_timeout_ms) / Parameters::default().base_timeout_ms).max(wait_ms)
     }
 
-    /// The lifetime in milliseconds for a new transaction: `usual_ms` [scaled](Parameters::scale), and at most half of the
-    /// limit, which leaves room for a clock that is ahead of the network's.
+    /// The lifetime in milliseconds for a new transaction: `usual_ms` [scaled](Parameters::scale), and at most half of
+    /// the limit, which leaves room for a clock that is ahead of the network's.
     pub fn lifetime_ms(&self, usual_ms: u64) -> u64 {
         self.scale_ms(usual_ms).min(self.max_tx_lifetime_ms / 2)
     }
@@ -94,15 +94,15 @@ impl Parameters {
         self.scale(usual).min(Duration::from_millis(self.max_tx_lifetime_ms / 2))
     }
 
-    /// Judges them.
+    /// Validates the parameters.
     ///
     /// # Errors
-    /// The rule they break, for people.
+    /// A description of the first violated rule.
     pub fn check(&self) -> Result<(), &'static str> {
         self.broken_rules().next().map_or(Ok(()), Err)
     }
 
-    /// Returns every rule that they break.
+    /// Describes every rule that the parameters violate.
     pub(super) fn broken_rules(&self) -> impl Iterator<Item = &'static str> {
         let rules = [
             (self.base_timeout_ms >= 10, "baseTimeoutMs must be at least 10"),
@@ -130,19 +130,19 @@ impl Parameters {
         rules.into_iter().filter(|(holds, _)| !holds).map(|(_, rule)| rule)
     }
 
-    /// Judges them in the place of the ones that hold now.
+    /// Validates these parameters as a replacement for the current ones, `now`.
     ///
     /// # Errors
-    /// The rule they break, for people; some are part of every epoch and can't change while it lasts.
+    /// A description of the violated rule. The view timeouts, transaction lifetime and clock drift limit can't change.
     pub fn check_change(&self, now: &Parameters) -> Result<(), String> {
         self.check().map_err(str::to_owned)?;
-        let lasting = [
+        let immutable = [
             ("baseTimeoutMs", self.base_timeout_ms, now.base_timeout_ms),
             ("maxTimeoutMs", self.max_timeout_ms, now.max_timeout_ms),
             ("maxTxLifetimeMs", self.max_tx_lifetime_ms, now.max_tx_lifetime_ms),
             ("maxDriftMs", self.max_drift_ms, now.max_drift_ms),
         ];
-        match lasting.iter().find(|(_, wanted, held)| wanted != held) {
+        match immutable.iter().find(|(_, wanted, held)| wanted != held) {
             Some((name, _, held)) => Err(format!("{name} is {held} and can't change during an epoch")),
             None => Ok(()),
         }

@@ -12,16 +12,16 @@ impl Genesis {
     /// Validates the whole document.
     ///
     /// # Errors
-    /// The first rule it breaks.
+    /// The first violated rule.
     pub fn check(&self) -> Result<(), GenesisError> {
         self.broken_rules().next().map_or(Ok(()), |(_, error)| Err(error))
     }
 
-    /// Returns every rule that it breaks, each with the JSON path of the offending value, such as `validators[2].key`.
+    /// Returns every violated rule, with the JSON path of the offending value, such as `validators[2].key`.
     pub fn broken_rules(&self) -> impl Iterator<Item = (String, GenesisError)> {
         let operators =
             self.operators.check().err().map(|why| ("operators".into(), GenesisError::Operators(why)));
-        // Each rule of the parameters starts with the name of its field.
+        // Each parameter error message starts with the name of its field.
         let parameters = self.parameters.broken_rules().map(|rule| {
             (
                 format!("parameters.{}", rule.split(' ').next().unwrap_or_default()),
@@ -83,14 +83,14 @@ impl Genesis {
 
     fn group_errors(&self) -> impl Iterator<Item = Broken> {
         let ascending = self.groups.iter().zip(0..).all(|(group, expected)| group.id == GroupId(expected));
-        let is_listed_right = ascending && (2..=MAX_GROUPS).contains(&self.groups.len());
-        let list = (!is_listed_right).then(|| ("groups".into(), GenesisError::Groups));
+        let is_valid_list = ascending && (2..=MAX_GROUPS).contains(&self.groups.len());
+        let list = (!is_valid_list).then(|| ("groups".into(), GenesisError::Groups));
         let all = || self.groups.iter().enumerate();
         let engines = all().filter_map(|(index, group)| {
             Some((format!("groups[{index}].engine"), self.engine_error(group)?))
         });
         let members = all()
-            .filter(|(_, group)| !self.has_members(group))
+            .filter(|(_, group)| !self.has_valid_members(group))
             .map(|(index, group)| (format!("groups[{index}].members"), GenesisError::Members(group.id)));
         list.into_iter().chain(engines).chain(members)
     }
@@ -106,7 +106,7 @@ impl Genesis {
         }
     }
 
-    fn has_members(&self, group: &GenesisGroup) -> bool {
+    fn has_valid_members(&self, group: &GenesisGroup) -> bool {
         let Some(indexes) = &group.members else { return true };
         let ascending = indexes.iter().zip(indexes.iter().skip(1)).all(|(one, next)| one < next);
         let last_exists = indexes.last().is_some_and(|last| usize::from(*last) < self.validators.len());

@@ -1,18 +1,18 @@
-//! SHA-256 of several texts at once, each in a lane of the processor's vectors. FIPS 180-4 names the functions and letters.
+//! SHA-256 of several inputs at once, one per SIMD lane. Notation and section numbers follow FIPS 180-4.
 
-use super::{Hash, START, by_program};
+use super::{Hash, INITIAL_STATE, hash_with_ring};
 use pulp::bytemuck::cast_slice;
 use pulp::{Arch, Simd, WithSimd};
 use std::slice::from_ref;
 
-/// The most texts at once: words in the widest vectors.
-const MOST_LANES: usize = 16;
-/// Bytes of a block.
+/// The number of 32-bit lanes in the widest SIMD vectors.
+const MAX_LANES: usize = 16;
+/// The size of a SHA-256 block, in bytes.
 const BLOCK: usize = 64;
-/// Words of a block.
+/// The number of 32-bit words in a block.
 const WORDS: usize = 16;
 
-/// The constants of the rounds: 4.2.2.
+/// The round constants (section 4.2.2).
 const ROUNDS: [[u32; WORDS]; 4] = [
     [
         0x428a_2f98,
@@ -88,15 +88,15 @@ const ROUNDS: [[u32; WORDS]; 4] = [
     ],
 ];
 
-/// How many texts one after another take about as long as a full set of lanes.
-const WORTH_LANES: usize = 2;
+/// Hashing this many inputs sequentially takes about as long as one SIMD pass over all lanes.
+const BREAK_EVEN_INPUTS: usize = 2;
 
-/// Whether the processor has vectors that are worth it.
-pub(super) fn are_there() -> bool {
+/// Whether the CPU has a SIMD instruction set that `pulp` supports.
+pub(super) fn has_simd() -> bool {
     !matches!(Arch::new(), Arch::Scalar)
 }
 
-/// The hash of each text.
+/// Returns the SHA-256 of each input.
 pub(super) fn sha256_in_lanes<T: AsRef<[u8]>>(texts: &[T]) -> Vec<Hash> {
     let mut hashes = vec![Hash::ZERO; texts.len()];
     Arch::new().dispatch(InLanes { texts, hashes: &mut hashes });
@@ -108,33 +108,33 @@ struct InLanes<'a, T> {
     hashes: &'a mut [Hash],
 }
 
-// All that computes with vectors has to be inlined into what `pulp` calls, which alone may use what the processor has. So there
-// are no closures in it.
+// Only the function that `pulp` dispatches to is compiled with the CPU's SIMD features, so all vector code must be
+// inlined into it. For that reason, the vector code uses no closures.
 impl<T: AsRef<[u8]>> WithSimd for InLanes<'_, T> {
     type Output = ();
 
     #[inline(always)]
     fn with_simd<S: Simd>(self, simd: S) {
-        let lanes = S::U32_LANES.min(MOST_LANES);
+        let lanes = S::U32_LANES.min(MAX_LANES);
         for (texts, hashes) in self.texts.chunks(lanes).zip(self.hashes.chunks_mut(lanes)) {
             let lengths = texts.iter().map(|text| blocks_of(text.as_ref()));
             let (all, blocks) = lengths.fold((0, 0), |(all, most), blocks| (all + blocks, blocks.max(most)));
-            // Few texts, or one that is much longer than the others: most lanes would have nothing to do.
-            if all <= WORTH_LANES * blocks {
+            // With few inputs, or one much longer than the rest, most lanes would be idle: hash sequentially.
+            if all <= BREAK_EVEN_INPUTS * blocks {
                 for (text, hash) in texts.iter().zip(hashes) {
-                    *hash = by_program(&[text.as_ref()]);
+                    *hash = hash_with_ring(&[text.as_ref()]);
                 }
                 continue;
             }
             let mut state = [simd.splat_u32s(0); 8];
-            for (letter, word) in state.iter_mut().zip(START) {
-                *letter = simd.splat_u32s(word);
+            for (variable, word) in state.iter_mut().zip(INITIAL_STATE) {
+                *variable = simd.splat_u32s(word);
             }
             for number in 0..blocks {
                 compress(simd, &mut state, &transposed(texts, number));
                 for (lane, (text, hash)) in texts.iter().zip(hashes.iter_mut()).enumerate() {
                     if number + 1 == blocks_of(text.as_ref()) {
-                        *hash = hash_in::<S>(lane, &state);
+                        *hash = lane_hash::<S>(lane, &state);
                     }
                 }
             }
@@ -142,12 +142,12 @@ impl<T: AsRef<[u8]>> WithSimd for InLanes<'_, T> {
     }
 }
 
-/// How many blocks a text takes with what ends it: a bit, and its length in eight bytes.
+/// The number of blocks in `text` after padding, which adds a 1 bit and an eight-byte length.
 fn blocks_of(text: &[u8]) -> usize {
     (text.len() + 8) / BLOCK + 1
 }
 
-/// A block of a text, padded as 5.1.1 says. What comes after the text's last block means nothing.
+/// Block `number` of `text`, padded as in section 5.1.1. The result is meaningless beyond the last block.
 fn block(text: &[u8], number: usize) -> [u8; BLOCK] {
     let (from, mut block) = (number * BLOCK, [0; BLOCK]);
     let rest = text.get(from..).unwrap_or_default();
@@ -168,10 +168,10 @@ fn block(text: &[u8], number: usize) -> [u8; BLOCK] {
     block
 }
 
-/// This block of every text: for each of its words that of all texts.
+/// Block `number` of every input, indexed as `[word][lane]`.
 #[inline(always)]
-fn transposed<T: AsRef<[u8]>>(texts: &[T], number: usize) -> [[u32; MOST_LANES]; WORDS] {
-    let mut words = [[0; MOST_LANES]; WORDS];
+fn transposed<T: AsRef<[u8]>>(texts: &[T], number: usize) -> [[u32; MAX_LANES]; WORDS] {
+    let mut words = [[0; MAX_LANES]; WORDS];
     for (lane, text) in texts.iter().enumerate() {
         let block = block(text.as_ref(), number);
         for (lanes, bytes) in words.iter_mut().zip(block.as_chunks().0) {
@@ -183,43 +183,43 @@ fn transposed<T: AsRef<[u8]>>(texts: &[T], number: usize) -> [[u32; MOST_LANES];
     words
 }
 
-/// What stands in one lane of the state, once the text there is over.
+/// Extracts the hash from one lane of the state, after that lane's last block.
 #[inline(always)]
-fn hash_in<S: Simd>(lane: usize, state: &[S::u32s; 8]) -> Hash {
+fn lane_hash<S: Simd>(lane: usize, state: &[S::u32s; 8]) -> Hash {
     let mut hash = [0; 32];
-    for (to, letter) in hash.as_chunks_mut().0.iter_mut().zip(state) {
-        let lanes: &[u32] = cast_slice(from_ref(letter));
+    for (to, variable) in hash.as_chunks_mut().0.iter_mut().zip(state) {
+        let lanes: &[u32] = cast_slice(from_ref(variable));
         *to = lanes.get(lane).copied().unwrap_or(0).to_be_bytes();
     }
     Hash(hash)
 }
 
-/// Does something for each place in a block. In a loop the words would not stay in the processor's registers, which takes twice as long.
-macro_rules! for_each_place {
-    ($place:ident, $action:expr) => {
-        for_each_place!($place, $action, 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
+/// Unrolls `$action` over the 16 word indices. A loop would spill the words from registers, and take twice as long.
+macro_rules! for_each_word {
+    ($index:ident, $action:expr) => {
+        for_each_word!($index, $action, 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
     };
-    ($place:ident, $action:expr, $($number:literal)*) => {
+    ($index:ident, $action:expr, $($number:literal)*) => {
         $({
-            const $place: usize = $number;
+            const $index: usize = $number;
             $action;
         })*
     };
 }
 
-/// 6.2.2 in every lane.
+/// Runs the compression function (section 6.2.2) in every lane.
 #[inline(always)]
-fn compress<S: Simd>(simd: S, state: &mut [S::u32s; 8], block: &[[u32; MOST_LANES]; WORDS]) {
+fn compress<S: Simd>(simd: S, state: &mut [S::u32s; 8], block: &[[u32; MAX_LANES]; WORDS]) {
     let mut words = [simd.splat_u32s(0); WORDS];
     for (word, lanes) in words.iter_mut().zip(block) {
         if let Some(lanes) = S::as_simd_u32s(lanes).0.first() {
             *word = *lanes;
         }
     }
-    let mut letters = *state;
+    let mut variables = *state;
     for (number, constants) in ROUNDS.iter().enumerate() {
         if number > 0 {
-            for_each_place!(
+            for_each_word!(
                 AT,
                 words[AT] = next_word(
                     simd,
@@ -230,14 +230,14 @@ fn compress<S: Simd>(simd: S, state: &mut [S::u32s; 8], block: &[[u32; MOST_LANE
                 )
             );
         }
-        for_each_place!(AT, letters = round(simd, letters, words[AT], constants[AT]));
+        for_each_word!(AT, variables = round(simd, variables, words[AT], constants[AT]));
     }
-    for (old, new) in state.iter_mut().zip(letters) {
+    for (old, new) in state.iter_mut().zip(variables) {
         *old = simd.add_u32s(*old, new);
     }
 }
 
-/// The next word of the schedule, from those 16, 15, 7 and 2 before it.
+/// The next word of the message schedule, from the words 16, 15, 7 and 2 positions earlier.
 #[inline(always)]
 fn next_word<S: Simd>(simd: S, w16: S::u32s, w15: S::u32s, w7: S::u32s, w2: S::u32s) -> S::u32s {
     let sigma0 = simd.xor_u32s(rotated_twice(simd, w15, 7, 18), shifted(simd, w15, 3));
@@ -246,8 +246,8 @@ fn next_word<S: Simd>(simd: S, w16: S::u32s, w15: S::u32s, w7: S::u32s, w2: S::u
 }
 
 #[inline(always)]
-fn round<S: Simd>(simd: S, letters: [S::u32s; 8], word: S::u32s, constant: u32) -> [S::u32s; 8] {
-    let [a, b, c, d, e, f, g, h] = letters;
+fn round<S: Simd>(simd: S, variables: [S::u32s; 8], word: S::u32s, constant: u32) -> [S::u32s; 8] {
+    let [a, b, c, d, e, f, g, h] = variables;
     let sigma1 = simd.xor_u32s(rotated_twice(simd, e, 6, 11), rotated(simd, e, 25));
     let choice = simd.xor_u32s(g, simd.and_u32s(e, simd.xor_u32s(f, g)));
     let added = simd.add_u32s(word, simd.splat_u32s(constant));

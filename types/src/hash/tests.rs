@@ -1,7 +1,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// Up to four blocks: where a text ends in its last one decides how it is padded.
+/// Inputs of up to four blocks. Their lengths vary, because the padding depends on where the last block ends.
 fn text() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(any::<u8>(), 0..250)
 }
@@ -11,33 +11,33 @@ proptest! {
     fn a_pair_is_hashed_like_its_parts(tag: u8, left: [u8; 32], right: [u8; 32]) {
         let hash = sha256(&[&[tag], &left, &right]);
         prop_assert_eq!(sha256_pair(tag, &Hash(left), &Hash(right)), hash);
-        prop_assert_eq!(pair_by_instructions(tag, &Hash(left), &Hash(right)), hash);
+        prop_assert_eq!(hash_pair_with_sha2(tag, &Hash(left), &Hash(right)), hash);
     }
 
     #[test]
-    fn every_processor_comes_to_the_same_hash(parts: Vec<Vec<u8>>) {
+    fn ring_and_sha2_give_the_same_hash(parts: Vec<Vec<u8>>) {
         let parts: Vec<&[u8]> = parts.iter().map(Vec::as_slice).collect();
-        prop_assert_eq!(by_program(&parts), by_instructions(&parts));
+        prop_assert_eq!(hash_with_ring(&parts), hash_with_sha2(&parts));
     }
 
     #[test]
-    fn texts_are_hashed_together_as_alone(texts in proptest::collection::vec(text(), 0..40)) {
+    fn batch_hashing_matches_single_hashing(texts in proptest::collection::vec(text(), 0..40)) {
         let alone: Vec<Hash> = texts.iter().map(|text| sha256(&[text])).collect();
         prop_assert_eq!(lanes::sha256_in_lanes(&texts), alone.clone());
         prop_assert_eq!(sha256_each(&texts, |text| text), alone);
     }
 
     #[test]
-    fn pairs_are_hashed_together_as_alone(pairs: Vec<(u8, [u8; 32], [u8; 32])>) {
+    fn batch_hashing_of_pairs_matches_single_hashing(pairs: Vec<(u8, [u8; 32], [u8; 32])>) {
         let pairs: Vec<_> = pairs.into_iter().map(|(tag, left, right)| (tag, Hash(left), Hash(right))).collect();
         let alone: Vec<Hash> = pairs.iter().map(|(tag, left, right)| sha256_pair(*tag, left, right)).collect();
-        prop_assert_eq!(lanes::sha256_in_lanes(&pairs.iter().map(text_of_pair).collect::<Vec<_>>()), alone.clone());
+        prop_assert_eq!(lanes::sha256_in_lanes(&pairs.iter().map(pair_preimage).collect::<Vec<_>>()), alone.clone());
         prop_assert_eq!(sha256_pairs(&pairs), alone);
     }
 }
 
 #[test]
-fn text_is_one_0x_and_64_digits_of_either_case() {
+fn parsing_requires_one_0x_prefix_and_64_digits_of_either_case() {
     let digits = "Ab".repeat(32);
     assert_eq!(format!("0x{digits}").parse(), Ok(Hash([0xab; 32])));
     for wrong in

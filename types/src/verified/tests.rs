@@ -48,7 +48,7 @@ fn a_forgery_among_cached_signatures_names_its_signer() {
 }
 
 #[test]
-fn believed_signatures_are_cached_only_once_they_are_verified() {
+fn deferred_signatures_are_cached_only_once_they_are_verified() {
     let (cache, claims) = (VerifiedSignatures::default(), Claims::default());
     let committee = committee(4, &cache);
     assert!(committee.believing(&claims).is_signed(ValidatorIndex(0), b"vote", &Signature([1; 64])));

@@ -31,7 +31,7 @@ pub(crate) fn check(path: &Path, generated: &str, layout: Layout) {
     }
 }
 
-/// As [`check`], with the problem as an error.
+/// Like [`check`], but returns an error instead of panicking.
 #[allow(clippy::disallowed_methods, reason = "a test writes new vectors on request")]
 pub(crate) fn compare(path: &Path, generated: &str, layout: Layout, may_add: bool) -> Result<(), String> {
     let known = match std::fs::read_to_string(path) {

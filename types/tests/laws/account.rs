@@ -1,4 +1,4 @@
-//! Accounts: one address each, and no text that is nearly an address passes for one.
+//! Accounts: each has exactly one address, and malformed addresses are rejected.
 
 use crate::samples::{account, secret};
 use bech32::primitives::iter::{ByteIterExt as _, Fe32IterExt as _};
@@ -47,7 +47,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_wrong_with_an_address_is_said() {
+fn an_address_error_gives_the_reason() {
     let key = secret(1).public();
     let text = account(1).to_string();
     assert_eq!(why(&text.to_uppercase()), "addresses are lowercase");
@@ -68,9 +68,9 @@ fn an_error_quotes_a_bounded_part_of_the_text() {
     assert_eq!(error.text.chars().count(), 100);
 }
 
-/// 32 bytes take 52 characters of 5 bits, 4 bits more than needed: they are 0 in the one address of an account.
+/// 32 bytes take 52 characters of 5 bits, which leaves 4 padding bits. They are 0 in the canonical address.
 #[test]
-fn a_second_address_made_by_the_bits_left_over_is_refused() {
+fn an_address_with_nonzero_padding_is_refused() {
     let account = account(1);
     let mut symbols: Vec<Fe32> = account.0.0.iter().copied().bytes_to_fes().collect();
     assert_eq!(symbols.len(), 52);
@@ -87,7 +87,7 @@ fn a_second_address_made_by_the_bits_left_over_is_refused() {
 }
 
 #[test]
-fn the_owner_of_a_key_stands_between_the_at_sign_and_the_first_slash() {
+fn the_owner_of_a_key_is_between_the_at_sign_and_the_first_slash() {
     let owner = |text: &str| Key::from(text).owner().map(str::to_owned);
     assert_eq!(owner("@anna/color").as_deref(), Some("anna"));
     assert_eq!(owner("@anna/").as_deref(), Some("anna"));

@@ -1,4 +1,4 @@
-//! One value, one encoding: nothing shorter, longer or else decodes to it, and no bytes make a decoder panic.
+//! The codec: each value has exactly one encoding, and no input makes a decoder panic.
 
 use crate::samples;
 use crate::strategies;
@@ -18,7 +18,7 @@ use witan_types::{
     Seal, SealShare, SealedBlock, SealedHeader, Signature, SignedTransaction, ValidatorIndex, Wire,
 };
 
-/// What holds for every value of a wire type.
+/// Asserts that `value` round-trips, that truncated or extended encodings fail, and that only canonical bytes decode.
 fn obeys_the_codec<T: Wire + PartialEq + Debug>(value: &T, noise: &[u8]) -> Result<(), TestCaseError> {
     let bytes = value.encode();
     prop_assert!(bytes.len() <= T::MAX_BYTES);
@@ -34,13 +34,13 @@ fn obeys_the_codec<T: Wire + PartialEq + Debug>(value: &T, noise: &[u8]) -> Resu
         let mut changed = bytes.clone();
         let place = place * 7919 % changed.len();
         changed[place] ^= mask;
-        is_canonical_if_anything::<T>(&changed)?;
+        is_canonical_or_rejected::<T>(&changed)?;
     }
-    is_canonical_if_anything::<T>(noise)
+    is_canonical_or_rejected::<T>(noise)
 }
 
-/// Bytes decode to an error, or to a value whose one encoding they are.
-fn is_canonical_if_anything<T: Wire + PartialEq + Debug>(bytes: &[u8]) -> Result<(), TestCaseError> {
+/// Asserts that `bytes` either fail to decode, or are the canonical encoding of the decoded value.
+fn is_canonical_or_rejected<T: Wire + PartialEq + Debug>(bytes: &[u8]) -> Result<(), TestCaseError> {
     if let Ok(value) = T::decode(bytes) {
         prop_assert_eq!(value.encode(), bytes);
     }
@@ -77,7 +77,7 @@ codec_laws! {
 }
 
 #[test]
-fn more_bytes_than_a_type_may_have_are_refused_before_they_are_read() {
+fn oversized_input_is_refused_before_decoding() {
     fn refuses<T: Wire + Debug + PartialEq>() {
         let expected = CodecError::TooLong { got: T::MAX_BYTES + 1, limit: T::MAX_BYTES };
         assert_eq!(T::decode(&vec![0; T::MAX_BYTES + 1]), Err(expected));
@@ -164,7 +164,7 @@ fn one_byte_above_the_limit_is_refused_however_well_formed() {
     assert!(matches!(Payload::decode(&payload.encode()), Err(CodecError::TooLong { .. })));
 }
 
-/// Asserts that a value at a list's limit decodes and the one above it does not.
+/// Asserts that a list of length `limit` decodes, and that a list of length `limit + 1` does not.
 fn bounded_at<T: BorshDeserialize + borsh::BorshSerialize + PartialEq + Debug>(
     limit: usize,
     make: impl Fn(usize) -> T,
@@ -190,9 +190,9 @@ fn every_list_and_byte_string_is_bounded_by_its_named_limit() {
         let checks = vec![Check::Exists { key: Key::from("k") }; length];
         witan_types::Transaction { checks, ..transaction() }
     });
-    let saying = |messages| Contents { messages, ..samples::envelope().contents };
-    bounded_at(MAX_MESSAGE_BYTES, |length| saying(vec![vec![0; length]]));
-    bounded_at(MAX_ENVELOPE_MESSAGES, |length| saying(vec![vec![]; length]));
+    let with_messages = |messages| Contents { messages, ..samples::envelope().contents };
+    bounded_at(MAX_MESSAGE_BYTES, |length| with_messages(vec![vec![0; length]]));
+    bounded_at(MAX_ENVELOPE_MESSAGES, |length| with_messages(vec![vec![]; length]));
     bounded_at(MAX_BATCHES, |length| Payload {
         batches: vec![Batch::Inline(vec![]); length],
         envelopes: vec![],
@@ -215,7 +215,7 @@ fn every_list_and_byte_string_is_bounded_by_its_named_limit() {
 }
 
 #[test]
-fn a_length_far_above_what_follows_is_refused_without_taking_memory_for_it() {
+fn a_length_prefix_beyond_the_input_is_refused_without_a_large_allocation() {
     for claimed in [1_u32, 1_000, 1 << 20, u32::MAX] {
         let bytes = [&claimed.to_le_bytes()[..], &[0; 4]].concat();
         assert!(Payload::decode(&bytes).is_err(), "{claimed} batches claimed");
@@ -236,7 +236,7 @@ fn a_block_is_consistent_only_with_the_payload_its_header_names() {
 
 proptest! {
     #[test]
-    fn payloads_have_one_root_only_if_they_are_equal(one in strategies::payload(), other in strategies::payload()) {
+    fn only_equal_payloads_have_equal_roots(one in strategies::payload(), other in strategies::payload()) {
         prop_assert_eq!(one.root() == other.root(), one == other);
         let mut swapped = one.clone();
         swapped.envelopes.reverse();

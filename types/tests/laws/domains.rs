@@ -1,11 +1,11 @@
-//! A signature counts in one domain: one chain, group, epoch and role, and for one kind of message of one engine.
+//! Domain separation: a signature is valid for only one chain, group, epoch, role, engine and message kind.
 
 use crate::samples::{self, hash, secret};
 use std::collections::BTreeSet;
 use witan_types::crypto::SIGNING_PREFIX;
 use witan_types::{ChainId, Domain, EngineKind, Epoch, GroupId, Role, Scheme};
 
-/// Domains that differ from their neighbours in one thing each.
+/// All combinations of several roles, groups, epochs and chains, so that many pairs differ in only one field.
 fn domains() -> Vec<Domain> {
     let mut roles = vec![Role::Transaction, Role::Seal, Role::Batch];
     for engine in [EngineKind::HotStuff, EngineKind::Pbft, EngineKind::Raft] {
@@ -69,7 +69,7 @@ fn another_statement_another_key_or_another_scheme_does_not_verify() {
 }
 
 #[test]
-fn a_seal_share_of_one_place_in_the_network_does_not_pass_for_another() {
+fn a_seal_share_is_invalid_for_another_group_epoch_chain_or_block() {
     let committee = samples::genesis().committee(GroupId(1)).unwrap();
     let share = samples::seal_share(0);
     assert!(share.verify(&committee));

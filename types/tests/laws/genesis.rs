@@ -1,4 +1,4 @@
-//! Genesis: it reads back as written, every rule is enforced at its edge, and every field is part of the chain's id.
+//! Genesis: JSON round trips, the boundary values of every rule, and the effect of every field on the chain id.
 
 use crate::samples::{account, genesis, hash, secret};
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ fn genesis_reads_back_as_it_was_written() {
 }
 
 #[test]
-fn genesis_is_written_with_names_that_users_meet() {
+fn genesis_json_has_the_public_field_names_and_formats() {
     let json = serde_json::to_value(genesis()).unwrap();
     assert_eq!(json["timeMs"], 1_700_000_000_000_u64);
     assert_eq!(json["validators"][0]["name"], "n0");
@@ -45,7 +45,7 @@ fn genesis_is_written_with_names_that_users_meet() {
 }
 
 #[test]
-fn what_genesis_leaves_out_has_its_default() {
+fn omitted_genesis_fields_take_their_defaults() {
     let text = r#"{"name": "small", "timeMs": 1, "validators": [], "groups": [], "balances": []}"#;
     let small: Genesis = serde_json::from_str(text).unwrap();
     assert!(!small.devnet && !small.permissioned);
@@ -140,19 +140,19 @@ fn validators_share_neither_key_nor_node() {
 }
 
 #[test]
-fn no_validator_and_no_operator_is_anybody() {
-    let nobody = PublicKey([0; 32]);
+fn validators_and_operators_cannot_have_small_order_keys() {
+    let small_order_key = PublicKey([0; 32]);
     let refused = Err(GenesisError::NobodysKey("n3".into()));
-    assert_eq!(verdict(|it| it.validators[3].key = nobody), refused);
-    let accounts = vec![account(21), Account(nobody)];
+    assert_eq!(verdict(|it| it.validators[3].key = small_order_key), refused);
+    let accounts = vec![account(21), Account(small_order_key)];
     let refused = verdict(|it| it.operators = Operators { accounts, threshold: 1 });
     assert!(matches!(refused, Err(GenesisError::Operators(_))), "{refused:?}");
 }
 
 #[test]
-fn followers_are_listed_once_and_only_where_they_need_to_be() {
+fn followers_must_be_unique_and_need_a_permissioned_network() {
     let (one, other) = (NodeId(hash("one")), NodeId(hash("other")));
-    let listed = |followers: Vec<NodeId>| changed(|it| (it.permissioned, it.followers) = (true, followers));
+    let listed = |followers: Vec<NodeId>| Genesis { permissioned: true, followers, ..genesis() };
     let good = listed(vec![one, other]);
     assert_eq!(good.check(), Ok(()));
     let nodes: Vec<NodeId> = good.validators.iter().map(|validator| validator.node).collect();
@@ -170,7 +170,7 @@ fn followers_are_listed_once_and_only_where_they_need_to_be() {
 }
 
 #[test]
-fn operators_are_listed_once_and_can_agree() {
+fn operators_must_be_unique_with_a_reachable_threshold() {
     let with =
         |accounts: Vec<Account>, threshold| verdict(|it| it.operators = Operators { accounts, threshold });
     let refused = |found| matches!(found, Err(GenesisError::Operators(_)));
@@ -207,7 +207,7 @@ fn a_group_has_all_validators_or_those_that_are_listed() {
 }
 
 #[test]
-fn engines_are_known_by_name_and_by_whether_their_members_are_trusted() {
+fn engine_names_round_trip_and_labels_show_crash_fault_models() {
     for engine in EngineKind::ALL {
         assert_eq!(engine.to_string().parse(), Ok(engine));
         assert_eq!(serde_json::to_value(engine).unwrap(), engine.to_string());
@@ -223,7 +223,7 @@ fn engines_are_known_by_name_and_by_whether_their_members_are_trusted() {
 }
 
 #[test]
-fn groups_are_the_root_and_the_next_numbers_in_order() {
+fn groups_are_numbered_consecutively_from_the_root() {
     let with = |ids: &[u32]| {
         let group = |id: &u32| GenesisGroup::of_all(GroupId(*id), EngineKind::HotStuff);
         verdict(|it| it.groups = ids.iter().map(group).collect())
@@ -259,9 +259,9 @@ fn an_account_is_listed_once_and_all_balances_fit_128_bits() {
 }
 
 #[test]
-fn every_parameter_is_judged_at_its_edge() {
+fn parameter_limits_are_enforced_at_their_boundaries() {
     type Change = fn(&mut Parameters);
-    let judge = |change: Change| verdict(|it| change(&mut it.parameters));
+    let validate = |change: Change| verdict(|it| change(&mut it.parameters));
     let rules: [(&str, Change, Change); 12] = [
         ("baseTimeoutMs", |it| it.base_timeout_ms = 10, |it| it.base_timeout_ms = 9),
         ("maxTimeoutMs", |it| it.max_timeout_ms = 1_000, |it| it.max_timeout_ms = 999),
@@ -277,8 +277,8 @@ fn every_parameter_is_judged_at_its_edge() {
         ("readTimeoutMs", |it| it.read_timeout_ms = 5_000, |it| it.read_timeout_ms = 5_001),
     ];
     for (name, at_edge, beyond) in rules {
-        assert_eq!(judge(at_edge), Ok(()), "{name}");
-        match judge(beyond) {
+        assert_eq!(validate(at_edge), Ok(()), "{name}");
+        match validate(beyond) {
             Err(GenesisError::Parameter(rule)) => assert!(rule.starts_with(name), "{rule}"),
             other => panic!("{name}: {other:?}"),
         }
@@ -286,7 +286,7 @@ fn every_parameter_is_judged_at_its_edge() {
 }
 
 #[test]
-fn a_group_has_the_engine_the_committee_and_the_base_block_that_genesis_says() {
+fn genesis_determines_the_engine_committee_and_base_block_of_a_group() {
     let genesis = genesis();
     assert_eq!(genesis.engine(GroupId(1)), Some(EngineKind::Pbft));
     assert_eq!(genesis.engine(GroupId(2)), None);
@@ -301,7 +301,7 @@ fn a_group_has_the_engine_the_committee_and_the_base_block_that_genesis_says() {
 }
 
 #[test]
-fn parameters_change_within_their_rules_except_those_of_a_whole_epoch() {
+fn only_mutable_parameters_can_change_and_only_within_their_limits() {
     let now = Parameters::default();
     let changed = |change: fn(&mut Parameters)| {
         let mut wanted = now.clone();
@@ -318,14 +318,14 @@ fn parameters_change_within_their_rules_except_those_of_a_whole_epoch() {
     for change in free {
         assert_eq!(changed(change), Ok(()));
     }
-    let lasting: [fn(&mut Parameters); 4] = [
+    let immutable: [fn(&mut Parameters); 4] = [
         |it| it.base_timeout_ms += 1,
         |it| it.max_timeout_ms += 1,
         |it| it.max_tx_lifetime_ms += 1,
         |it| it.max_drift_ms += 1,
     ];
     let names = ["baseTimeoutMs", "maxTimeoutMs", "maxTxLifetimeMs", "maxDriftMs"];
-    for (name, change) in names.into_iter().zip(lasting) {
+    for (name, change) in names.into_iter().zip(immutable) {
         assert!(changed(change).unwrap_err().starts_with(name));
     }
     assert_eq!(changed(|it| it.idle_interval_ms = 1).unwrap_err(), "idleIntervalMs must be at least 100");
@@ -343,9 +343,12 @@ fn a_name_of_a_validator_has_at_most_64_bytes() {
 }
 
 #[test]
-fn crash_fault_engines_need_permission_and_the_root_group_needs_no_view_service() {
+fn crash_fault_engines_need_a_permissioned_network_and_the_root_cannot_run_primary_backup() {
     let with = |group: usize, engine, permissioned| {
-        verdict(|it| (it.groups[group].engine, it.permissioned) = (engine, permissioned))
+        verdict(|it| {
+            it.groups[group].engine = engine;
+            it.permissioned = permissioned;
+        })
     };
     for engine in [EngineKind::Paxos, EngineKind::PrimaryBackup] {
         assert_eq!(with(1, engine, true), Ok(()));

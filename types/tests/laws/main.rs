@@ -1,4 +1,4 @@
-//! What everybody relies on: how the shared words are encoded, signed, counted and judged.
+//! Tests of the shared types: encoding, signatures, quorums and validation.
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,

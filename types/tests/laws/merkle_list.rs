@@ -1,4 +1,4 @@
-//! Merkle lists: every leaf has a proof, and a proof shows nothing but its leaf at its place in its list.
+//! Merkle lists: every leaf has a proof, which is valid only for that leaf, index and list.
 
 use crate::samples::hash;
 use proptest::prelude::*;
@@ -23,7 +23,7 @@ fn every_leaf_of_every_length_has_a_proof() {
 }
 
 #[test]
-fn a_proof_shows_no_other_leaf_and_no_other_place() {
+fn a_proof_fails_for_another_leaf_or_index() {
     for length in 1..=33_usize {
         let leaves = leaves(length);
         let expected = Some(root(&leaves));
@@ -46,7 +46,7 @@ fn a_proof_shows_no_other_leaf_and_no_other_place() {
 }
 
 #[test]
-fn a_proof_falls_with_any_change_of_its_shape() {
+fn a_proof_fails_if_its_length_or_siblings_change() {
     for length in 1..=33_usize {
         let leaves = leaves(length);
         let expected = Some(root(&leaves));
@@ -73,7 +73,7 @@ fn a_proof_falls_with_any_change_of_its_shape() {
 }
 
 #[test]
-fn the_largest_numbers_a_peer_can_write_are_judged_like_any_other() {
+fn extreme_indices_and_lengths_do_not_overflow() {
     for (index, length) in [(0, u64::MAX), (u64::MAX - 1, u64::MAX), (u64::MAX, u64::MAX), (0, 0)] {
         let proof = ListProof { index, length, siblings: vec![Hash::ZERO; 32] };
         assert_eq!(proof.root(&Hash::ZERO), None);
@@ -96,7 +96,7 @@ fn lists_that_look_alike_have_different_roots() {
 
 proptest! {
     #[test]
-    fn lists_have_one_root_only_if_they_are_equal(
+    fn only_equal_lists_have_equal_roots(
         left in proptest::collection::vec(0..3_u8, 0..12), right in proptest::collection::vec(0..3_u8, 0..12),
     ) {
         let hashes = |bytes: &[u8]| bytes.iter().map(|byte| Hash([*byte; 32])).collect::<Vec<_>>();
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn no_made_up_proof_panics(
+    fn arbitrary_proofs_do_not_panic(
         index: u64, length: u64, steps in 0..70_usize, value in any::<[u8; 32]>(),
     ) {
         let proof = ListProof { index, length, siblings: vec![Hash([1; 32]); steps] };

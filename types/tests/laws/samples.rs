@@ -1,4 +1,4 @@
-//! One value of each kind, the same in every run: the known-answer vectors are made of these.
+//! Deterministic sample values of each type, from which the known-answer vectors are generated.
 
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::merkle_list::{self, ListProof};
@@ -22,7 +22,7 @@ pub(crate) fn hash(text: &str) -> Hash {
     sha256(&[text.as_bytes()])
 }
 
-/// Those by which the known answers were made, whatever the defaults are now.
+/// The parameters of the known-answer vectors, which must not change with the defaults.
 fn parameters() -> Parameters {
     Parameters { idle_interval_ms: 10_000, ..Parameters::default() }
 }
@@ -54,7 +54,7 @@ pub(crate) fn genesis() -> Genesis {
     }
 }
 
-/// Every check and every op once, signed by the account of seed 11.
+/// The checks and ops of protocol version 1, except `Approve`. The signer is the account of seed 11.
 pub(crate) fn transaction() -> Transaction {
     let key = Key::from("color");
     Transaction {
@@ -84,13 +84,13 @@ pub(crate) fn signed_transaction() -> SignedTransaction {
     transaction().sign(&secret(11))
 }
 
-/// Makes version 2, in which transactions across groups wait for votes for 3 s.
+/// Creates configuration version 2, with a prepare timeout of 3 s.
 pub(crate) fn change() -> Change {
     let parameters = Parameters { prepare_timeout_ms: 3_000, ..parameters() };
     Change { version: 2, kind: ChangeKind::Parameters(parameters) }
 }
 
-/// Makes version 3, in which the accounts of seeds 11 and 12 have to agree.
+/// Creates configuration version 3, with the accounts of seeds 11 and 12 as 2-of-2 operators.
 pub(crate) fn change_of_operators() -> Change {
     let operators = Operators { accounts: vec![account(11), account(12)], threshold: 2 };
     Change { version: 3, kind: ChangeKind::Operators(operators) }
@@ -102,7 +102,7 @@ pub(crate) fn approval() -> Transaction {
     Transaction { checks: Vec::new(), ops, ..transaction() }
 }
 
-/// What block 9 of group 2 says to group 1, beside something to group 3.
+/// The envelope from block 9 of group 2 to group 1. That block's outbox also has a message for group 3.
 pub(crate) fn envelope() -> Envelope {
     let contents = |destination, text: &str| Contents {
         destination: GroupId(destination),
@@ -123,8 +123,8 @@ pub(crate) fn envelope() -> Envelope {
         outbox_root: merkle_list::root(&leaves),
         next_epoch: None,
     };
-    let shares = [0, 1, 3].map(|place| {
-        let share = SealShare::sign(outcome.clone(), ValidatorIndex(u16::from(place)), &secret(place + 1));
+    let shares = [0, 1, 3].map(|index| {
+        let share = SealShare::sign(outcome.clone(), ValidatorIndex(u16::from(index)), &secret(index + 1));
         (share.validator, share.signature)
     });
     let seal = Seal { outcome, signatures: QuorumSignatures::collect(shares) };
@@ -145,10 +145,10 @@ pub(crate) fn holders() -> Holders {
     Holders { chain: genesis().chain(), group: GroupId(1), epoch: Epoch(1) }
 }
 
-/// Validators 0, 1 and 3 hold it.
+/// The sample batch's availability certificate, signed by validators 0, 1 and 3.
 pub(crate) fn held_batch() -> HeldBatch {
     let name = batch_name();
-    let part = |place: u8| (ValidatorIndex(u16::from(place)), name.sign(&holders(), &secret(place + 1)));
+    let part = |index: u8| (ValidatorIndex(u16::from(index)), name.sign(&holders(), &secret(index + 1)));
     HeldBatch { name, held_by: QuorumSignatures::collect([0, 1, 3].map(part)) }
 }
 
@@ -170,7 +170,7 @@ pub(crate) fn block() -> Block {
     Block { header: header(), payload: payload() }
 }
 
-/// What came out of [`block`].
+/// The execution result of [`block`].
 pub(crate) fn outcome() -> Outcome {
     Outcome {
         chain: genesis().chain(),
@@ -185,15 +185,15 @@ pub(crate) fn outcome() -> Outcome {
     }
 }
 
-/// The share of the validator at `place`, whose seed is one more.
-pub(crate) fn seal_share(place: u8) -> SealShare {
-    SealShare::sign(outcome(), ValidatorIndex(u16::from(place)), &secret(place + 1))
+/// The seal share of validator `index`, whose key has the seed `index + 1`.
+pub(crate) fn seal_share(index: u8) -> SealShare {
+    SealShare::sign(outcome(), ValidatorIndex(u16::from(index)), &secret(index + 1))
 }
 
-/// Signatures of validators 0, 1 and 3: a quorum of four.
+/// Signatures of validators 0, 1 and 3: a quorum of the four members.
 pub(crate) fn quorum_signatures() -> QuorumSignatures {
-    QuorumSignatures::collect([0, 1, 3].map(|place| {
-        let share = seal_share(place);
+    QuorumSignatures::collect([0, 1, 3].map(|index| {
+        let share = seal_share(index);
         (share.validator, share.signature)
     }))
 }
@@ -219,13 +219,13 @@ pub(crate) fn list_proof() -> ListProof {
     merkle_list::prove(&leaves(), 2).unwrap()
 }
 
-/// The domain of HotStuff's second kind of message.
+/// The signing domain of HotStuff's message kind 2.
 pub(crate) fn engine_domain() -> Domain {
     let role = Role::Engine { engine: EngineKind::HotStuff, version: 1, message: 2 };
     Domain { chain: genesis().chain(), group: GroupId(1), epoch: Epoch(1), role }
 }
 
-/// A block id nothing has.
+/// An id that matches no block.
 pub(crate) fn no_block() -> BlockId {
     BlockId(hash("no block"))
 }

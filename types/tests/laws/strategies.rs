@@ -1,4 +1,4 @@
-//! Arbitrary values of each wire type, for properties.
+//! Proptest strategies for each wire type.
 
 use crate::samples;
 use proptest::collection::vec;

@@ -1,4 +1,4 @@
-//! Transactions: what they may hold, what they may write, what their id says.
+//! Transactions: size limits, write permissions, ids and signatures.
 
 use crate::samples::{account, approval, change, hash, secret, signed_transaction, transaction};
 use witan_types::transaction::{MAX_CHECKS, MAX_KEY_BYTES, MAX_OPS, MAX_TRANSACTION_BYTES, MAX_VALUE_BYTES};
@@ -23,7 +23,7 @@ fn get(key: Key) -> Op {
     Op::Get { key }
 }
 
-/// Each op that names a key.
+/// Each op of protocol version 1 that takes a key.
 fn ops_on(key: &Key) -> Vec<Op> {
     let key = || key.clone();
     vec![
@@ -35,7 +35,7 @@ fn ops_on(key: &Key) -> Vec<Op> {
     ]
 }
 
-/// Each check that names a key.
+/// Each check of protocol version 1 that takes a key.
 fn checks_on(key: &Key) -> Vec<Check> {
     let key = || key.clone();
     vec![
@@ -52,12 +52,12 @@ fn a_transaction_with_every_op_and_check_is_well_formed() {
 }
 
 #[test]
-fn nobody_signs_for_an_account_that_has_no_secret() {
+fn a_small_order_signer_is_refused() {
     let burnt = Account(PublicKey([0; 32]));
     let taken = Transaction { signer: burnt, ..of(vec![Op::Transfer { to: account(1), amount: 1 }]) };
-    let mut anybody_s = Signature([0; 64]);
-    anybody_s.0[0] = 1;
-    let signed = SignedTransaction { transaction: taken, signature: anybody_s };
+    let mut forged_signature = Signature([0; 64]);
+    forged_signature.0[0] = 1;
+    let signed = SignedTransaction { transaction: taken, signature: forged_signature };
     assert!(signed.verify(Scheme::Ed25519), "ZIP-215 takes this signature for every message");
     assert_eq!(signed.transaction.check_form(), Err(TransactionError::NobodysAccount(burnt)));
 }
@@ -83,7 +83,7 @@ fn a_transaction_has_up_to_128_checks() {
 }
 
 #[test]
-fn a_key_has_one_to_256_bytes_wherever_it_stands() {
+fn keys_in_ops_and_checks_have_one_to_256_bytes() {
     for (length, fits) in [(0, false), (1, true), (MAX_KEY_BYTES, true), (MAX_KEY_BYTES + 1, false)] {
         let expected = if fits { Ok(()) } else { Err(TransactionError::KeyLength(length)) };
         for op in ops_on(&long_key(length)) {
@@ -96,7 +96,7 @@ fn a_key_has_one_to_256_bytes_wherever_it_stands() {
 }
 
 #[test]
-fn a_value_has_up_to_64_kib_wherever_it_stands() {
+fn values_in_ops_and_checks_have_up_to_64_kib() {
     for (length, fits) in [(0, true), (MAX_VALUE_BYTES, true), (MAX_VALUE_BYTES + 1, false)] {
         let expected = if fits { Ok(()) } else { Err(TransactionError::ValueTooLarge(length)) };
         let (key, value) = (Key::from("k"), vec![0; length]);
@@ -208,7 +208,7 @@ fn any_change_makes_another_id_and_voids_the_signature() {
 }
 
 #[test]
-fn a_batch_judges_transactions_as_one_by_one() {
+fn batch_verification_of_transactions_matches_single_verification() {
     let mut forged = signed_transaction();
     forged.signature.0[40] ^= 1;
     let items: Vec<_> =
@@ -225,7 +225,7 @@ fn a_batch_judges_transactions_as_one_by_one() {
 
 proptest::proptest! {
     #[test]
-    fn one_that_knows_its_id_and_size_knows_them_right(signed in crate::strategies::signed_transaction()) {
+    fn an_identified_transaction_caches_the_correct_id_and_size(signed in crate::strategies::signed_transaction()) {
         let known = IdentifiedTransaction::from(signed.clone());
         proptest::prop_assert_eq!((known.id(), known.size()), (signed.id(), signed.size()));
         proptest::prop_assert_eq!(&*known, &signed);

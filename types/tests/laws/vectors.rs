@@ -1,5 +1,5 @@
-//! Known answers: what each value looks like on the wire, so that no change of format goes unnoticed and any other
-//! implementation can compare itself.
+//! Known-answer vectors of the wire format. They detect any format change, and let other implementations check their
+//! encodings.
 //!
 //! `types/vectors/<name>.hex` holds hex digits; lines that start with `#` are comments. All keys come from fixed seeds
 //! (see `samples`). The files are append-only. To add new ones:
@@ -21,10 +21,10 @@ use witan_types::codec::encode;
 use witan_types::contract::{CallResult, Descriptor};
 use witan_types::{Batch, Domain, GroupId, Hash, Scheme, SealShare, SignedTransaction, Wire};
 
-/// Reads bytes back and fails if they are not the value they were made of.
+/// Decodes bytes, and panics unless they yield the original value.
 type ReadBack = Box<dyn Fn(&[u8])>;
 
-/// One file: what stands in it, and how what stands in it is read back.
+/// One vector file: its expected contents, and the check that decodes them.
 struct Vector {
     name: &'static str,
     about: &'static str,
@@ -39,7 +39,7 @@ fn wire<T: Wire + PartialEq + Debug + 'static>(name: &'static str, about: &'stat
     Vector { name, about, bytes, check: Box::new(check) }
 }
 
-/// A value that travels inside others.
+/// A value that is encoded only as part of other values.
 fn part<T>(name: &'static str, about: &'static str, value: T) -> Vector
 where
     T: BorshSerialize + BorshDeserialize + PartialEq + Debug + 'static,
@@ -50,15 +50,15 @@ where
     Vector { name, about, bytes, check: Box::new(check) }
 }
 
-/// Bytes that are made but never decoded: hashes, and what is signed.
-fn made(name: &'static str, about: &'static str, bytes: impl Into<Vec<u8>>) -> Vector {
+/// Bytes that are never decoded, such as hashes and signing bytes.
+fn raw(name: &'static str, about: &'static str, bytes: impl Into<Vec<u8>>) -> Vector {
     let (bytes, check) = (bytes.into(), |_: &[u8]| {});
     Vector { name, about, bytes, check: Box::new(check) }
 }
 
 /// A hash, as its 32 bytes.
 fn id(name: &'static str, about: &'static str, hash: Hash) -> Vector {
-    made(name, about, hash.0)
+    raw(name, about, hash.0)
 }
 
 fn vectors() -> Vec<Vector> {
@@ -94,7 +94,7 @@ fn ledger_vectors() -> Vec<Vector> {
         id("batch-digest", "Digest of a batch of that one transaction.", batch.digest()),
         part("batch", "The batch, inline.", batch),
         wire("batch-name", "Its name.", samples::batch_name()),
-        made(
+        raw(
             "batch-signing-bytes",
             "What its holders sign.",
             samples::batch_name().signing_bytes(&samples::holders()),
@@ -128,22 +128,22 @@ fn signed_vectors() -> Vec<Vector> {
     let domain = samples::engine_domain();
     let statement = (7_u64, samples::hash("block"));
     vec![
-        made("public-key", "The public key of the seed 0b 32 times.", samples::secret(11).public().0),
-        made("account", "Its address, as ASCII.", samples::account(11).to_string()),
-        made(
+        raw("public-key", "The public key of the seed 0b 32 times.", samples::secret(11).public().0),
+        raw("account", "Its address, as ASCII.", samples::account(11).to_string()),
+        raw(
             "transaction-signing-bytes",
             "What the signer of the transaction signs.",
             samples::transaction().signing_bytes(),
         ),
-        made("transaction-signature", "Its signature.", samples::signed_transaction().signature.0),
-        made("outcome-signing-bytes", "What a validator signs to seal.", samples::outcome().signing_bytes()),
+        raw("transaction-signature", "Its signature.", samples::signed_transaction().signature.0),
+        raw("outcome-signing-bytes", "What a validator signs to seal.", samples::outcome().signing_bytes()),
         part::<Domain>("domain", "HotStuff's message 2 in group 1, epoch 1.", domain),
-        made(
+        raw(
             "domain-signing-bytes",
             "A number and a hash, to be signed there.",
             domain.signing_bytes(&statement),
         ),
-        made("domain-signature", "Signed by seed 01.", samples::secret(1).sign(&domain, &statement).0),
+        raw("domain-signature", "Signed by seed 01.", samples::secret(1).sign(&domain, &statement).0),
     ]
 }
 
@@ -189,8 +189,8 @@ fn every_file_in_the_folder_is_read_by_this_test() {
 /// `SealedHeader` -> `sealed-header`.
 fn kebab(name: &str) -> String {
     let mut words = String::new();
-    for (place, letter) in name.chars().enumerate() {
-        if letter.is_uppercase() && place > 0 {
+    for (index, letter) in name.chars().enumerate() {
+        if letter.is_uppercase() && index > 0 {
             words.push('-');
         }
         words.extend(letter.to_lowercase());

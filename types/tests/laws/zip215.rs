@@ -1,4 +1,4 @@
-//! Signatures are judged by ZIP-215, one by one and in batches alike.
+//! Signature verification follows ZIP-215, with the same results singly and in batches.
 
 use crate::samples::secret;
 use curve25519_dalek::constants::EIGHT_TORSION;
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use sha2::{Digest, Sha512};
 use witan_types::{PublicKey, Scheme, Signature, Signed};
 
-/// The group's order l, little endian: the least number that no signature's s may be.
+/// The group order l, in little endian. A signature's scalar s must be below it.
 const ORDER: [u8; 32] = [
     0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14, 0, 0, 0,
     0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
@@ -23,8 +23,8 @@ fn small_order_encodings() -> Vec<[u8; 32]> {
     };
     let mut one_with_sign = [0; 32];
     (one_with_sign[0], one_with_sign[31]) = (1, 0x80);
-    // p = 2^255 - 19 ends in 0xed: 0xee is another 1, 0xed another 0, 0xec is -1.
-    let odd = [
+    // The low byte of p = 2^255 - 19 is 0xed, so 0xee encodes 1 (p + 1), 0xed encodes 0 (p), and 0xec encodes -1.
+    let non_canonical = [
         one_with_sign,
         number(0xec, 0x80),
         number(0xed, 0),
@@ -32,7 +32,7 @@ fn small_order_encodings() -> Vec<[u8; 32]> {
         number(0xee, 0),
         number(0xee, 0x80),
     ];
-    EIGHT_TORSION.iter().map(|point| point.compress().0).chain(odd).collect()
+    EIGHT_TORSION.iter().map(|point| point.compress().0).chain(non_canonical).collect()
 }
 
 fn signed(key: [u8; 32], r: [u8; 32], s: [u8; 32], message: &[u8]) -> Signed {
@@ -48,9 +48,9 @@ fn good(byte: u8) -> Signed {
     Signed { key: key.public(), message, signature }
 }
 
-/// A signature whose key and commitment are moved by points of small order: right under the cofactored equation
-/// `[8][s]B = [8]R + [8][k]A` and, unless the two cancel out, wrong under the one without cofactor.
-fn moved(key_torsion: &EdwardsPoint, commitment_torsion: &EdwardsPoint, message: &[u8]) -> Signed {
+/// A signature whose key and commitment are offset by small-order points. It satisfies the cofactored equation `[8][s]B
+/// = [8]R + [8][k]A`, but not the cofactorless equation, unless the offsets cancel out.
+fn with_torsion(key_torsion: &EdwardsPoint, commitment_torsion: &EdwardsPoint, message: &[u8]) -> Signed {
     let (secret, nonce) = (Scalar::from(0x1234_5678_9abc_def0_u64), Scalar::from(0x0fed_cba9_8765_4321_u64));
     let key = (EdwardsPoint::mul_base(&secret) + key_torsion).compress().0;
     let commitment = (EdwardsPoint::mul_base(&nonce) + commitment_torsion).compress().0;
@@ -62,8 +62,8 @@ fn moved(key_torsion: &EdwardsPoint, commitment_torsion: &EdwardsPoint, message:
     signed(key, commitment, (nonce + challenge * secret).to_bytes(), message)
 }
 
-/// The verdict on one item, asserted to be the same alone, in a batch of its own, doubled, and among good ones at any
-/// place.
+/// Returns whether `item` is valid. Asserts the same result singly, in a batch of one, duplicated, and at each position
+/// among valid items.
 fn verdict(item: &Signed) -> bool {
     let single = Scheme::Ed25519.verify(&item.key, &item.message, &item.signature);
     let wrong_at = |places: &[usize]| if single { vec![] } else { places.to_vec() };
@@ -108,7 +108,7 @@ fn all_196_small_order_cases_are_accepted_alone_and_in_batches() {
 }
 
 #[test]
-fn a_key_of_small_order_is_told_from_all_others() {
+fn exactly_the_small_order_keys_are_detected() {
     let encodings = small_order_encodings();
     for key in &encodings {
         assert!(PublicKey(*key).is_of_small_order(), "{key:x?}");
@@ -122,11 +122,11 @@ fn a_key_of_small_order_is_told_from_all_others() {
 }
 
 #[test]
-fn signatures_right_only_with_the_cofactor_are_accepted_alone_and_in_batches() {
+fn signatures_valid_only_with_the_cofactor_are_accepted_alone_and_in_batches() {
     let mut all = Vec::new();
     for key_torsion in &EIGHT_TORSION {
         for commitment_torsion in &EIGHT_TORSION {
-            let item = moved(key_torsion, commitment_torsion, b"moved by a point of small order");
+            let item = with_torsion(key_torsion, commitment_torsion, b"moved by a point of small order");
             assert!(verdict(&item));
             all.push(item);
         }
@@ -135,7 +135,7 @@ fn signatures_right_only_with_the_cofactor_are_accepted_alone_and_in_batches() {
 }
 
 #[test]
-fn an_s_of_the_order_or_above_is_refused_alone_and_in_batches() {
+fn a_non_canonical_scalar_is_refused_alone_and_in_batches() {
     let item = good(9);
     let (r, s) = item.signature.0.split_at(32);
     let r = <[u8; 32]>::try_from(r).unwrap();
@@ -148,7 +148,7 @@ fn an_s_of_the_order_or_above_is_refused_alone_and_in_batches() {
 }
 
 #[test]
-fn encodings_of_no_point_are_refused_alone_and_in_batches() {
+fn invalid_point_encodings_are_refused_alone_and_in_batches() {
     let no_point = (0_u8..=255)
         .map(|byte| [byte; 32])
         .find(|bytes| CompressedEdwardsY(*bytes).decompress().is_none())
@@ -164,7 +164,7 @@ fn encodings_of_no_point_are_refused_alone_and_in_batches() {
 }
 
 #[test]
-fn a_batch_of_nothing_has_nothing_wrong() {
+fn an_empty_batch_is_valid() {
     assert_eq!(Scheme::Ed25519.verify_batch(&[]), Vec::<usize>::new());
     assert_eq!(Scheme::StandIn.verify_batch(&[]), Vec::<usize>::new());
 }
@@ -199,7 +199,7 @@ fn make(kind: Kind, seed: u8) -> Signed {
     match kind {
         Kind::Good => {}
         Kind::GoodWithTorsion => {
-            item = moved(&EIGHT_TORSION[3], &EIGHT_TORSION[usize::from(seed) % 8], &[seed])
+            item = with_torsion(&EIGHT_TORSION[3], &EIGHT_TORSION[usize::from(seed) % 8], &[seed])
         }
         Kind::SmallOrder => {
             let encodings = small_order_encodings();
@@ -233,7 +233,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_batch_names_exactly_the_wrong_ones(kinds in proptest::collection::vec((kind(), 1..100_u8), 0..40)) {
+    fn a_batch_reports_exactly_the_invalid_signatures(kinds in proptest::collection::vec((kind(), 1..100_u8), 0..40)) {
         let items: Vec<Signed> = kinds.iter().map(|(kind, seed)| make(*kind, *seed)).collect();
         let is_good = |kind: &Kind| matches!(kind, Kind::Good | Kind::GoodWithTorsion | Kind::SmallOrder);
         let wrong: Vec<usize> = (0..items.len()).filter(|place| !is_good(&kinds[*place].0)).collect();
@@ -244,7 +244,7 @@ proptest! {
     }
 
     #[test]
-    fn a_stand_in_batch_names_exactly_the_wrong_ones(wrong in proptest::collection::vec(any::<bool>(), 0..20)) {
+    fn a_stand_in_batch_reports_exactly_the_invalid_signatures(wrong in proptest::collection::vec(any::<bool>(), 0..20)) {
         let item = |(place, wrong): (usize, &bool)| {
             let key = secret(u8::try_from(place).unwrap()).under(Scheme::StandIn);
             let message = vec![u8::from(*wrong)];
