@@ -1,4 +1,4 @@
-//! Where a node is and who it is: `NodeId@host:port`, and the translation to and from libp2p's names.
+//! Peer addresses of the form `NodeId@host:port`, and conversions to and from libp2p's peer ids and multiaddresses.
 
 use libp2p::identity::{PublicKey, ed25519};
 use libp2p::multiaddr::Protocol;
@@ -15,15 +15,15 @@ pub const MAX_HOST_BYTES: usize = 253;
 /// or a name, which is looked up again at every dial; all its addresses are tried.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct PeerAddress {
-    /// Who must answer there. A connection to anyone else is closed.
+    /// The expected identity of the peer. The connection is closed if another node answers.
     pub node: NodeId,
     /// An IP address without brackets, or a host name.
     pub host: String,
-    /// The TCP port. Text with port 0 is refused: nobody listens there.
+    /// The TCP port. Parsing rejects port 0, which cannot be dialed.
     pub port: u16,
 }
 
-/// Text that is no `0x<hex>@host:port`.
+/// The text is not of the form `0x<hex>@host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("expected a peer as 0x<64 hex digits>@host:port, got {0:?}")]
 pub struct ParseAddressError(pub String);
@@ -55,9 +55,9 @@ impl FromStr for PeerAddress {
 
     fn from_str(text: &str) -> Result<Self, ParseAddressError> {
         let bad = || ParseAddressError(text.chars().take(400).collect());
-        let (node, place) = text.split_once('@').ok_or_else(bad)?;
+        let (node, host_port) = text.split_once('@').ok_or_else(bad)?;
         let node = node.parse().map_err(|_| bad())?;
-        let (host, port) = place.rsplit_once(':').ok_or_else(bad)?;
+        let (host, port) = host_port.rsplit_once(':').ok_or_else(bad)?;
         let port = port.parse().ok().filter(|port| *port != 0).ok_or_else(bad)?;
         let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             Some(bracketed) => bracketed.parse::<IpAddr>().map_err(|_| bad())?.to_string(),
@@ -73,20 +73,20 @@ fn is_host(host: &str) -> bool {
     !host.is_empty() && host.len() <= MAX_HOST_BYTES && host.bytes().all(plain)
 }
 
-/// libp2p's name for a node. `None` if the 32 bytes are no ed25519 public key.
+/// The libp2p peer id of a node, or `None` if the node id is not an ed25519 public key.
 pub(crate) fn peer_of(node: NodeId) -> Option<PeerId> {
     let key = ed25519::PublicKey::try_from_bytes(node.0.as_bytes()).ok()?;
     Some(PublicKey::from(key).to_peer_id())
 }
 
-/// The node behind libp2p's name: an ed25519 peer id is its public key in an identity multihash. `None` for a peer
-/// with another kind of key.
+/// The node id of a libp2p peer: an ed25519 peer id is its public key in an identity multihash. `None` for a peer with
+/// another kind of key.
 pub(crate) fn node_of(peer: &PeerId) -> Option<NodeId> {
     let key = PublicKey::try_decode_protobuf(peer.as_ref().digest()).ok()?;
     Some(NodeId(Hash(key.try_into_ed25519().ok()?.to_bytes())))
 }
 
-/// `/ip4/…/tcp/…` or `/ip6/…/tcp/…`.
+/// Converts a socket address to `/ip4/…/tcp/…` or `/ip6/…/tcp/…`.
 pub(crate) fn multiaddr_of(address: SocketAddr) -> Multiaddr {
     Multiaddr::from(address.ip()).with(Protocol::Tcp(address.port()))
 }

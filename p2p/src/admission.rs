@@ -1,5 +1,5 @@
-//! Who may connect, as a libp2p behaviour that refuses connections before any other sees them: the list of a
-//! permissioned network, bans, and bounds on connections.
+//! Admission control: a libp2p behaviour that enforces a permissioned network's allowlist, bans and connection limits
+//! before any other behaviour sees a connection.
 
 use crate::Limits;
 use crate::address::socket_of;
@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use std::task::{Context, Poll};
 use tokio::time::Instant;
 
-/// The most bans at a time. One more lifts whichever ends first.
+/// Maximum number of concurrent bans. At the limit, a new ban evicts the ban that expires first.
 const MAX_BANS: usize = 4096;
 
 /// Why a connection was refused.
@@ -41,20 +41,19 @@ pub(crate) enum Refusal {
     Unrequested,
 }
 
-/// The behaviour.
 #[derive(Debug)]
 pub(crate) struct Behaviour {
     limits: Limits,
     validators: BTreeSet<PeerId>,
     allowed: Option<BTreeSet<PeerId>>,
     banned: BTreeMap<PeerId, Instant>,
-    /// Kept apart from this node until told otherwise.
-    apart: BTreeSet<PeerId>,
-    /// Inbound connections in their handshake.
+    /// Peers blocked by an injected partition.
+    partitioned: BTreeSet<PeerId>,
+    /// Inbound connections that have not completed their handshake.
     pending: BTreeMap<ConnectionId, Option<IpAddr>>,
-    /// Inbound connections of nodes that are no validators.
+    /// Established inbound connections from non-validators.
     inbound: BTreeMap<ConnectionId, Option<IpAddr>>,
-    /// Whether other behaviours may not dial. Kademlia would dial any address that a peer names.
+    /// If `true`, only the driver may dial. Kademlia would otherwise dial any address that a peer sends.
     restricts_dials: bool,
     /// The dial that the driver is about to start.
     own_dial: Option<ConnectionId>,
@@ -67,8 +66,18 @@ impl Behaviour {
         allowed: Option<BTreeSet<PeerId>>,
     ) -> Behaviour {
         let (banned, pending, inbound) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (apart, restricts_dials, own_dial) = (BTreeSet::new(), false, None);
-        Behaviour { limits, validators, allowed, banned, apart, pending, inbound, restricts_dials, own_dial }
+        let (partitioned, restricts_dials, own_dial) = (BTreeSet::new(), false, None);
+        Behaviour {
+            limits,
+            validators,
+            allowed,
+            banned,
+            partitioned,
+            pending,
+            inbound,
+            restricts_dials,
+            own_dial,
+        }
     }
 
     /// Refuses every dial that [`Behaviour::expect_dial`] has not announced.
@@ -80,18 +89,18 @@ impl Behaviour {
         self.own_dial = Some(connection);
     }
 
-    /// Changes who is admitted. Standing connections of others are the caller's to close.
+    /// Replaces the validator set and the allowlist. The caller must disconnect peers that are no longer admitted.
     pub(crate) fn set_members(&mut self, validators: BTreeSet<PeerId>, allowed: Option<BTreeSet<PeerId>>) {
         self.validators = validators;
         self.allowed = allowed;
     }
 
-    /// Keeps these peers apart from this node, and no others. Standing connections are the caller's to close.
-    pub(crate) fn set_apart(&mut self, peers: BTreeSet<PeerId>) {
-        self.apart = peers;
+    /// Replaces the set of peers blocked by an injected partition. The caller must close their connections.
+    pub(crate) fn set_partitioned(&mut self, peers: BTreeSet<PeerId>) {
+        self.partitioned = peers;
     }
 
-    /// Refuses a peer for a time that its being a validator shortens.
+    /// Bans a peer for [`Limits::ban`], or for [`Limits::validator_ban`] if it is a validator.
     pub(crate) fn ban(&mut self, peer: PeerId, now: Instant) {
         self.banned.retain(|_, until| *until > now);
         if self.banned.len() >= MAX_BANS
@@ -103,7 +112,7 @@ impl Behaviour {
         self.banned.insert(peer, now + ban);
     }
 
-    /// Whether who it is lets a peer connect.
+    /// Checks a peer against the allowlist, bans and injected partitions, but not against the connection limits.
     pub(crate) fn admits(&self, peer: &PeerId, now: Instant) -> Result<(), Refusal> {
         let listed = self.allowed.as_ref().is_none_or(|allowed| allowed.contains(peer));
         if !listed && !self.validators.contains(peer) {
@@ -112,7 +121,7 @@ impl Behaviour {
         if self.banned.get(peer).is_some_and(|until| *until > now) {
             return Err(Refusal::Banned);
         }
-        if self.apart.contains(peer) {
+        if self.partitioned.contains(peer) {
             return Err(Refusal::Apart);
         }
         Ok(())
@@ -149,8 +158,8 @@ fn count(connections: &BTreeMap<ConnectionId, Option<IpAddr>>, ip: Option<IpAddr
     connections.values().filter(|other| **other == ip).count()
 }
 
-/// Whom connections from an address are counted for. Over IPv6 that is the network of the first 64 bits: whoever has one address of
-/// it has them all.
+/// The IP address under which per-address limits count a connection. For IPv6 this is the /64 prefix, because a single
+/// host usually controls a whole /64.
 fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
     let network = |ip| match ip {
         IpAddr::V6(ip) if !ip.is_loopback() => {

@@ -30,29 +30,29 @@ use witan_types::committee::LARGE_GROUP;
 use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, NEWEST_PROTOCOL, sha256};
 
-/// A connection without use is closed after this time.
+/// An idle connection is closed after this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
-/// How long a connection may take to stand: a half-open one costs no more than this.
+/// Time limit for establishing a connection, which bounds how long a half-open connection holds resources.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(4);
-/// How often round trips are measured.
+/// The interval between pings, which measure the round-trip time.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// The same in a large network, where pings between all pairs would be most of an idle node's work.
+/// The ping interval in a large network, where pings between all pairs would be most of an idle node's work.
 const LARGE_PING_INTERVAL: Duration = Duration::from_secs(10);
-/// A ping that is unanswered for so long has failed. libp2p then tries another stream for ten seconds, and only when that fails too
-/// is the connection closed: a peer may be busy.
+/// Time limit for a ping. After a failure, libp2p tries another stream for ten seconds. The connection is closed only
+/// if that fails too, because the peer may just be busy.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
-/// A connection ends when the other machine acknowledges nothing for so long, or its node makes no room for what is sent. Otherwise
-/// one with a full socket couldn't even be closed: its end would wait behind all else.
+/// `TCP_USER_TIMEOUT`: a connection fails if sent data stays unacknowledged, or the peer's receive window stays closed,
+/// for this long. Otherwise a full send buffer would block even closing the connection.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a gossip message that comes again is known. Each costs some 200 bytes until then, whoever brings it, and libp2p passes
-/// none on that is older than half of this.
-const GOSSIP_KNOWN_FOR: Duration = Duration::from_secs(10);
-/// Streams on one connection, both directions: requests need at most twice their bound, everything else a dozen. A
-/// peer that opens more loses the connection. With the default limits that is 96 streams, whose receive windows total
-/// at most 32 MiB: see [`Yamux::new`].
+/// How long gossip message ids are cached to detect duplicates. Each costs about 200 bytes, and any peer can add
+/// entries. libp2p forwards no message that is older than half of this time.
+const DUPLICATE_CACHE_TIME: Duration = Duration::from_secs(10);
+/// Streams allowed per connection on top of the `2 * requests_per_peer` for requests; other protocols need about a
+/// dozen. A peer that exceeds the total loses the connection. By default the total is 96 streams in both directions
+/// together, whose receive windows add up to at most 32 MiB: see [`Yamux::new`].
 const SPARE_STREAMS: usize = 32;
 
-/// Everything that runs on a connection. Admission stands first: what it refuses, no other sees.
+/// All protocols of a node. `admission` must come first, so that no other behaviour sees a refused connection.
 #[derive(NetworkBehaviour)]
 pub(crate) struct Behaviour {
     pub(crate) admission: admission::Behaviour,
@@ -67,11 +67,11 @@ pub(crate) struct Behaviour {
 pub(crate) type Gossip = gossipsub::Behaviour<OwnTopics, WhitelistSubscriptionFilter>;
 pub(crate) type Requests = request_response::Behaviour<BytesCodec>;
 
-/// Refuses gossip on all topics but these. libp2p would keep it for some seconds and tell nobody of it: a stranger could fill the
-/// memory unseen.
+/// Rejects gossip on topics that this node has not joined. libp2p would cache such messages for a few seconds without
+/// emitting an event, so any peer could exhaust memory unnoticed.
 pub(crate) struct OwnTopics(TopicSet);
 
-/// The topics of the hosted groups, which the swarm's task changes.
+/// The topics of the hosted groups. The swarm task updates the set.
 pub(crate) type TopicSet = Arc<RwLock<HashSet<TopicHash>>>;
 
 impl DataTransform for OwnTopics {
@@ -89,11 +89,11 @@ impl DataTransform for OwnTopics {
     }
 }
 
-/// Who is who, in libp2p's names.
+/// The roles of the network's nodes, by libp2p peer id.
 #[derive(Clone, Debug)]
 pub(crate) struct Members {
     pub(crate) validators: BTreeSet<PeerId>,
-    /// Whom this node keeps links with: the validators if it is one of them, else nobody.
+    /// The peers with which this node keeps validator links: all other validators, or none if it is not a validator.
     pub(crate) partners: BTreeSet<PeerId>,
     pub(crate) allowed: Option<BTreeSet<PeerId>>,
     /// The unlisted peers that may connect for requests only.
@@ -107,28 +107,28 @@ impl Members {
     }
 }
 
-/// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
-/// release penalizes the sender of a request that it does not know.
+/// An alias of the request protocol, by which a node announces that it understands state sync requests. Witan 0.1.0
+/// penalizes the sender of an unknown request.
 pub(crate) const STATE_SYNC: &str = "state-sync";
 /// Like [`STATE_SYNC`], for the requests that confirm a transaction's expiry and versions.
 pub(crate) const OUTCOMES: &str = "outcomes";
 pub(crate) const KADEMLIA: &str = "kad";
-/// With a number appended, it announces support for that protocol version.
+/// Prefix of the protocol name by which a node announces its newest supported protocol version.
 pub(crate) const VERSION: &str = "version/";
 
-/// The version of Witan's protocols in every protocol name.
+/// The wire name of a protocol or topic, which includes the wire format's version and the chain id.
 pub(crate) fn protocol_name(chain: ChainId, protocol: &str) -> String {
     format!("/witan/1/{chain}/{protocol}")
 }
 
-/// What identify says this node speaks; a peer that says otherwise is on another chain.
+/// The `protocol_version` that this node sends in identify. A peer with another value counts as on another chain.
 pub(crate) fn chain_name(chain: ChainId) -> String {
     protocol_name(chain, "node")
 }
 
-/// The chain in what identify says that a node speaks; none if that is no version of the protocol known here.
-pub(crate) fn chain_in(speaks: &str) -> Option<ChainId> {
-    let chain = speaks.strip_prefix("/witan/1/")?.strip_suffix("/node")?;
+/// Parses the chain id from a peer's identify `protocol_version`. `None` if the format or version is unknown.
+pub(crate) fn parse_chain(protocol_version: &str) -> Option<ChainId> {
+    let chain = protocol_version.strip_prefix("/witan/1/")?.strip_suffix("/node")?;
     chain.parse().ok()
 }
 
@@ -143,18 +143,18 @@ pub(crate) fn topic_name(chain: ChainId, topic: Topic) -> IdentTopic {
     })
 }
 
-/// A node's topics by their names on the wire.
+/// The gossip topics of `groups`, keyed by their wire names.
 pub(crate) fn topics(chain: ChainId, groups: &[GroupId]) -> BTreeMap<TopicHash, Topic> {
     let both = groups.iter().flat_map(|group| [Topic::Transactions(*group), Topic::SealedHeaders(*group)]);
     both.map(|topic| (topic_name(chain, topic).hash(), topic)).collect()
 }
 
-/// The topics that bring this node no news.
+/// The sealed-header topics of the groups in which this node is a member. It gets those headers without gossip.
 pub(crate) fn own_headers(config: &NetworkConfig) -> impl Iterator<Item = Topic> {
     config.member_of.iter().map(|group| Topic::SealedHeaders(*group))
 }
 
-/// A swarm that listens, and where.
+/// Builds the swarm and starts listening. Also returns the bound address.
 pub(crate) fn listening_swarm(
     config: &NetworkConfig,
     keypair: Keypair,
@@ -187,7 +187,7 @@ pub(crate) fn listening_swarm(
     Ok((swarm, address))
 }
 
-/// libp2p fixes the interval at startup.
+/// The ping interval for the initial number of validators. libp2p cannot change the interval after startup.
 pub(crate) fn ping_interval(config: &NetworkConfig) -> Duration {
     if config.validators.len() >= LARGE_GROUP { LARGE_PING_INTERVAL } else { PING_INTERVAL }
 }
@@ -219,7 +219,7 @@ fn behaviour(
     let chain = config.chain;
     let about = identify::Config::new(chain_name(chain), keypair.public())
         .with_agent_version(format!("witan/{}", env!("CARGO_PKG_VERSION")))
-        // No peer uses them, and a few hundred exceed the 4 KiB that a receiver accepts.
+        // No peer uses the listen addresses, and a few hundred would exceed the 4 KiB that a receiver accepts.
         .with_hide_listen_addrs(true)
         .with_cache_size(0);
     let requests = request_response::Config::default()
@@ -254,11 +254,11 @@ fn gossip(config: &NetworkConfig, own_topics: &TopicSet) -> Result<Gossip, Netwo
         .max_control_messages_sent(MAX_IDS_SENT)
         .max_control_message_size(MAX_CONTROL_BYTES_ACCEPTED)
         .connection_handler_queue_len(queued_gossip)
-        .duplicate_cache_time(GOSSIP_KNOWN_FOR)
+        .duplicate_cache_time(DUPLICATE_CACHE_TIME)
         .build()
         .map_err(libp2p_error)?;
     let topics = topics(config.chain, &config.groups);
-    // Peers announce a subscription only once, so those to a group that this node may host later must be kept too.
+    // Peers announce a subscription only once, so also track subscriptions to groups that this node may host later.
     let all_groups: Vec<GroupId> =
         (0..).map(GroupId).take(MAX_GROUP_IDS).chain(config.groups.iter().copied()).collect();
     let filter = WhitelistSubscriptionFilter(self::topics(config.chain, &all_groups).into_keys().collect());
@@ -266,14 +266,14 @@ fn gossip(config: &NetworkConfig, own_topics: &TopicSet) -> Result<Gossip, Netwo
     let anonymous = MessageAuthenticity::Anonymous;
     let mut gossip = Gossip::new_with_subscription_filter_and_transform(anonymous, settings, filter, own)
         .map_err(libp2p_error)?;
-    let is_news = |topic: &&Topic| !own_headers(config).any(|own| own == **topic);
-    for topic in topics.values().filter(is_news) {
+    let is_needed = |topic: &&Topic| !own_headers(config).any(|own| own == **topic);
+    for topic in topics.values().filter(is_needed) {
         gossip.subscribe(&topic_name(config.chain, *topic)).map_err(libp2p_error)?;
     }
     Ok(gossip)
 }
 
-/// The same bytes on the same topic are the same message, whoever says them.
+/// Identifies a gossip message by topic and payload, so that duplicates are detected regardless of the publisher.
 fn content_id(message: &Message) -> MessageId {
     MessageId::from(sha256(&[message.topic.as_str().as_bytes(), &[0], &message.data]).0.to_vec())
 }

@@ -6,19 +6,19 @@ use libp2p::StreamProtocol;
 use libp2p::request_response;
 use std::io;
 
-/// The most bytes of one frame on a validator link.
+/// Maximum size of a frame on a validator link, in bytes.
 pub const MAX_FRAME_BYTES: usize = 4 << 20;
-/// The most bytes of a request.
+/// Maximum size of a request, in bytes.
 pub const MAX_REQUEST_BYTES: usize = 320 << 10;
-/// The most bytes of a response.
+/// Maximum size of a response, in bytes.
 pub const MAX_RESPONSE_BYTES: usize = 8 << 20;
-/// The length that stands before every frame, request and response: a little-endian `u32`.
+/// Size of the length prefix of every frame, request and response: a little-endian `u32`.
 pub(crate) const LENGTH_BYTES: usize = 4;
 
-/// Memory set aside for a frame before any of it has arrived, in bytes.
+/// Maximum number of bytes allocated for a message before its body arrives.
 const INITIAL_CAPACITY: usize = 16 << 10;
 
-/// The prefix of a message of `length` bytes; an error above `bound`.
+/// Encodes the length prefix of a message. Fails if `length` exceeds `bound`.
 pub(crate) fn length_prefix(length: usize, bound: usize) -> io::Result<[u8; LENGTH_BYTES]> {
     match u32::try_from(length) {
         Ok(prefix) if length <= bound => Ok(prefix.to_le_bytes()),
@@ -60,7 +60,7 @@ fn too_large(length: usize, bound: usize) -> io::Error {
     )
 }
 
-/// A request, or the fact that its sender claimed more than [`MAX_REQUEST_BYTES`]. That travels as a value because
+/// A request, or a marker that its length prefix exceeded [`MAX_REQUEST_BYTES`]. The marker is not an error, because
 /// libp2p emits no event when reading a request fails.
 #[derive(Debug)]
 pub(crate) enum Request {

@@ -1,16 +1,16 @@
-//! What the network counts.
+//! Traffic and connection counters.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// Totals since the start. Each is read alone: together they are no snapshot of one instant.
+        /// Totals since startup. The counters are read one by one, so this is not an atomic snapshot.
         #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
         pub struct Counters {
             $($(#[$doc])* pub $name: u64,)*
         }
 
-        /// The counters themselves.
+        /// The live atomic counters behind [`Counters`].
         #[derive(Default, Debug)]
         pub(crate) struct Tally {
             $(pub(crate) $name: Counter,)*
@@ -27,43 +27,42 @@ macro_rules! counters {
 counters! {
     /// Frames written to validators.
     frames_out,
-    /// Bytes of those frames.
+    /// Bytes of the frames written to validators.
     frame_bytes_out,
     /// Frames read from validators.
     frames_in,
-    /// Bytes of those frames.
+    /// Bytes of the frames read from validators.
     frame_bytes_in,
-    /// Frames given up because their queue was full, they were too large, or no link stood.
+    /// Outbound frames dropped because their queue was full, they were too large, or the link was down.
     frames_dropped,
-    /// Gossip messages published here.
+    /// Gossip messages published by this node.
     gossip_out,
-    /// Gossip messages given to the node.
+    /// Gossip messages delivered to the node.
     gossip_in,
-    /// Gossip messages given up, in either direction. An outbound one, control messages included, counts once per peer.
+    /// Gossip messages dropped in either direction. Outbound drops include control messages, and count once per peer.
     gossip_dropped,
     /// Requests sent.
     requests_out,
-    /// Requests given to the node.
+    /// Inbound requests delivered to the node.
     requests_in,
-    /// Requests of peers given up because they or the node were over their bounds.
+    /// Inbound requests dropped, or whose response was dropped, such as at a size, rate or queue limit.
     requests_dropped,
-    /// Requests of this node that failed.
+    /// Outbound requests that failed.
     requests_failed,
     /// Connections established.
     connections_opened,
     /// Connections closed.
     connections_closed,
-    /// Connections that failed before they stood, admission's refusals among them.
+    /// Connection attempts that failed, including those refused by admission control.
     connections_refused,
-    /// Faults counted against peers.
+    /// Reports of peer misbehaviour.
     misbehaviours,
-    /// Bans.
+    /// Bans imposed on peers.
     bans,
-    /// Events lost because the node did not take them in time, gossip and requests apart.
+    /// Connection and response events lost because the node did not read its event queue in time.
     events_lost,
 }
 
-/// One total.
 #[derive(Default, Debug)]
 pub(crate) struct Counter(AtomicU64);
 

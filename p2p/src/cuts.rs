@@ -1,4 +1,4 @@
-//! Peers between which and this node nothing passes, for rehearsing partitions.
+//! Fault injection: network partitions between this node and chosen peers.
 
 use crate::NetworkEvent;
 use std::collections::BTreeMap;
@@ -6,18 +6,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{PoisonError, RwLock};
 use witan_types::NodeId;
 
-/// Which way nothing passes between this node and a peer. Gossip that others pass on still reaches both.
+/// The direction in which traffic with a peer is blocked. Gossip relayed by other nodes still gets through.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cut {
-    /// What the peer sends is dropped here.
+    /// Messages from the peer are dropped.
     In,
-    /// What this node sends to the peer is dropped.
+    /// Frames and requests to the peer are dropped, and its requests go unanswered.
     Out,
-    /// Neither way: connections with the peer are closed and refused.
+    /// Both directions are blocked: connections with the peer are closed and refused.
     Both,
 }
 
-/// All cuts. Nobody pays more than a look at a flag while there is none.
+/// The active cuts. While there are none, a check costs only one atomic load.
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
     any: AtomicBool,
@@ -38,20 +38,23 @@ impl Cuts {
         self.by_node.read().unwrap_or_else(PoisonError::into_inner).get(&node).copied()
     }
 
-    /// Whether what the node sends is dropped here.
-    pub(crate) fn stops_in(&self, node: NodeId) -> bool {
+    /// Whether traffic from `node` is blocked.
+    pub(crate) fn blocks_inbound(&self, node: NodeId) -> bool {
         matches!(self.of(node), Some(Cut::In | Cut::Both))
     }
 
-    /// Whether what is for the node is dropped here.
-    pub(crate) fn stops_out(&self, node: NodeId) -> bool {
+    /// Whether traffic to `node` is blocked.
+    pub(crate) fn blocks_outbound(&self, node: NodeId) -> bool {
         matches!(self.of(node), Some(Cut::Out | Cut::Both))
     }
 
-    /// Whether what a peer sent unasked is dropped here. A request is, too, if no answer could leave.
-    pub(crate) fn stops(&self, event: &NetworkEvent) -> bool {
+    /// Whether an inbound frame, gossip message or request must be dropped. An outbound cut also drops requests,
+    /// because their responses could not be sent.
+    pub(crate) fn blocks(&self, event: &NetworkEvent) -> bool {
         match event {
-            NetworkEvent::Frame { from, .. } | NetworkEvent::Gossip { from, .. } => self.stops_in(*from),
+            NetworkEvent::Frame { from, .. } | NetworkEvent::Gossip { from, .. } => {
+                self.blocks_inbound(*from)
+            }
             NetworkEvent::Request { from, .. } => self.of(*from).is_some(),
             NetworkEvent::Connected(_) | NetworkEvent::Disconnected(_) | NetworkEvent::Response { .. } => {
                 false

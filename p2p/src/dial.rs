@@ -1,4 +1,4 @@
-//! Whom to stay connected to, and when to try again.
+//! Dial scheduling: the peers to stay connected to, and retries with exponential backoff.
 
 use crate::address::PeerAddress;
 use std::collections::BTreeMap;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use witan_types::NodeId;
 
-/// The wait after a first failure. Each further one doubles it.
+/// The delay after the first failed dial. It doubles with each further failure.
 pub(crate) const FIRST_BACK_OFF: Duration = Duration::from_millis(100);
-/// The longest wait between two attempts: a validator that restarts is back within about this time.
-pub(crate) const LAST_BACK_OFF: Duration = Duration::from_secs(1);
-/// The most peers to stay connected to.
+/// Maximum delay between two dials, so a restarted validator is reconnected within about this time.
+pub(crate) const MAX_BACK_OFF: Duration = Duration::from_secs(1);
+/// Maximum number of peers to stay connected to.
 pub(crate) const MAX_TARGETS: usize = 1024;
 
 /// The peers this node dials.
@@ -63,7 +63,7 @@ impl Dialer {
         }
     }
 
-    /// Forgets the discovered addresses of all other nodes.
+    /// Forgets the discovered address of each node for which `keeps` returns `false`.
     pub(crate) fn retain_discovered(&mut self, keeps: impl Fn(NodeId) -> bool) {
         self.targets.retain(|node, target| {
             target.discovered.take_if(|_| !keeps(*node));
@@ -77,7 +77,7 @@ impl Dialer {
         self.targets.retain(|_, target| target.configured.is_some() || target.discovered.is_some());
     }
 
-    /// Whom to dial now. Each of them must be answered by [`Dialer::connected`] or [`Dialer::failed`].
+    /// Returns the addresses to dial now. Report each outcome with [`Dialer::connected`] or [`Dialer::failed`].
     pub(crate) fn due(&mut self, now: Instant) -> Vec<PeerAddress> {
         let mut due = Vec::new();
         for target in self.targets.values_mut() {
@@ -103,7 +103,7 @@ impl Dialer {
             .map(|target| &target.address)
     }
 
-    /// When the next peer is due.
+    /// The time of the next scheduled dial.
     pub(crate) fn next(&self) -> Option<Instant> {
         let waiting = |target: &Target| match target.state {
             State::Waiting(at) => Some(at),
@@ -112,7 +112,7 @@ impl Dialer {
         self.targets.values().filter_map(waiting).min()
     }
 
-    /// A connection with the peer stands, whoever dialed.
+    /// Records an established connection, inbound or outbound, and resets the backoff.
     pub(crate) fn connected(&mut self, node: NodeId) {
         if let Some(target) = self.targets.get_mut(&node) {
             target.state = State::Connected;
@@ -120,16 +120,17 @@ impl Dialer {
         }
     }
 
-    /// An attempt failed. Gives the address once of each peer that stays away: when the wait has become the longest.
+    /// Schedules a retry. Returns the address only when the backoff first reaches its maximum, so that the caller warns
+    /// once per outage.
     pub(crate) fn failed(&mut self, node: NodeId, now: Instant) -> Option<&PeerAddress> {
         let target = self.targets.get_mut(&node).filter(|target| target.state == State::Dialing)?;
         target.state = State::Waiting(now + target.back_off);
         let before = target.back_off;
-        target.back_off = (before * 2).min(LAST_BACK_OFF);
-        (before < LAST_BACK_OFF && target.back_off == LAST_BACK_OFF).then_some(&target.address)
+        target.back_off = (before * 2).min(MAX_BACK_OFF);
+        (before < MAX_BACK_OFF && target.back_off == MAX_BACK_OFF).then_some(&target.address)
     }
 
-    /// The last connection with the peer is gone.
+    /// Schedules a redial after the last connection with the peer has closed.
     pub(crate) fn lost(&mut self, node: NodeId, now: Instant) {
         if let Some(target) = self.targets.get_mut(&node) {
             target.back_off = FIRST_BACK_OFF;

@@ -1,7 +1,8 @@
 //! Discovery of validators. Each signs its own address, and Kademlia stores and finds those records.
 //!
-//! Kademlia queries only connected peers, and only a validator's newest signed address is ever dialed, so strangers can
-//! neither direct this node's dials nor grow its address book. See docs/decisions/0059-validators-sign-their-addresses.md.
+//! Kademlia queries only connected peers, and only a validator's newest signed address is ever dialed, so
+//! non-validators can neither direct this node's dials nor grow its address book. See
+//! docs/decisions/0059-validators-sign-their-addresses.md.
 
 mod book;
 mod record;
@@ -25,16 +26,16 @@ use witan_types::{ChainId, NodeId};
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of concurrent queries, which keeps their streams within a connection's limit.
 const MAX_LOOKUPS: usize = 8;
-/// The interval at which a validator signs its address again, as a sign of life for those who cannot reach it.
+/// The interval at which a validator signs its address again, as a heartbeat for nodes that cannot reach it.
 const RENEWAL_MS: u64 = 5_000;
 /// The age up to which a record shows that its author is running.
 const FRESH_MS: u64 = 3 * RENEWAL_MS;
 /// The assumed bound on the difference between two validators' clocks.
 const CLOCK_SKEW_MS: u64 = 1_000;
-/// The minimum interval between two puts of one validator that are verified.
+/// The minimum interval between a validator's Kademlia puts. Faster puts are dropped without a signature check.
 const PUT_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval between two Kademlia messages of a peer that is not a validator. It leaves room for [`MAX_LOOKUPS`] in
-/// each direction per [`LOOKUP_INTERVAL`].
+/// The minimum interval between processing two Kademlia messages from a non-validator. The rate allows for
+/// [`MAX_LOOKUPS`] in each direction per [`LOOKUP_INTERVAL`].
 pub(crate) const MESSAGE_INTERVAL: Duration = Duration::from_millis(40);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -44,8 +45,8 @@ pub(crate) type Kademlia = kad::Behaviour<MemoryStore>;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct DiscoveryConfig {
-    /// The host and port at which others reach this node. The default is the listen address or, if that names no IP
-    /// address, the one that peers see.
+    /// The host and port at which others reach this node. The default is the listen address or, if that is a wildcard,
+    /// the IP address that peers observe.
     pub advertise: Option<(String, u16)>,
     /// The file that keeps the discovered addresses across restarts.
     pub address_book: Option<PathBuf>,
@@ -139,7 +140,8 @@ impl Discovery {
         addresses.filter(|address| address.node != self.me).collect()
     }
 
-    /// Adds a peer to the routing table and gives it this node's address. `observed` is where that peer sees this node.
+    /// Adds a peer to the routing table and sends it this node's record. `observed` is this node's address as seen by
+    /// that peer.
     pub(crate) fn on_identified(
         &mut self,
         kademlia: &mut Kademlia,
@@ -147,7 +149,7 @@ impl Discovery {
         observed: &Multiaddr,
     ) {
         let seen = socket_of(observed).map(|socket| socket.ip().to_canonical());
-        // Without neighbours, the machine may have changed its address.
+        // Prefer the new observation if all neighbours were lost, since this machine's address may have changed.
         let known = self.observed.filter(|_| !self.neighbours.is_empty());
         self.observed = choose_observed(self.listen, known, seen).or(self.observed);
         if self.neighbours.insert(peer) {
@@ -174,8 +176,8 @@ impl Discovery {
     /// Sends this validator's record to a new neighbour, or to all neighbours if the record is new.
     fn publish(&mut self, kademlia: &mut Kademlia, mut only: Option<PeerId>) {
         let ip = Some(self.listen.ip()).filter(|ip| !ip.is_unspecified()).or(self.observed);
-        let place = self.advertise.clone().or(ip.map(|ip| (ip.to_string(), self.listen.port())));
-        let Some((host, port)) = place.filter(|_| self.validators.contains(&self.me)) else { return };
+        let host_port = self.advertise.clone().or(ip.map(|ip| (ip.to_string(), self.listen.port())));
+        let Some((host, port)) = host_port.filter(|_| self.validators.contains(&self.me)) else { return };
         let (address, known) = (PeerAddress { node: self.me, host, port }, self.book.get(self.me));
         let has_moved = known.is_none_or(|known| known.address != address);
         if has_moved || self.is_renewal_due() {
@@ -230,7 +232,7 @@ impl Discovery {
         }
     }
 
-    /// Handles a record that a peer has stored here or returned. `is_local` tells whether a peer is on this machine.
+    /// Handles a record from a peer's put or from a lookup. `is_local` returns whether a peer is on this machine.
     pub(crate) fn on_event(
         &mut self,
         kademlia: &mut Kademlia,
@@ -239,7 +241,7 @@ impl Discovery {
     ) -> Option<PeerAddress> {
         let (source, record) = match event {
             kad::Event::InboundRequest { request: InboundRequest::PutRecord { source, record, .. } } => {
-                // A validator stores only its own record, at a bounded rate, since each costs a signature check.
+                // A validator may put only its own record, at a bounded rate, since each put costs a signature check.
                 let node = crate::address::node_of(&source).filter(|node| self.validators.contains(node))?;
                 let is_due = self.last_put.get(&node).is_none_or(|last| last.elapsed() >= PUT_INTERVAL);
                 let record = record.filter(|record| is_due && record.key == key_of(node))?;
@@ -255,8 +257,8 @@ impl Discovery {
         let Record { key, value, .. } = record;
         let record = SignedAddress::parse(value).filter(|record| key_of(record.address.node) == key)?;
         let node = record.address.node;
-        let is_news = self.book.get(node).is_none_or(|known| known.time_ms < record.time_ms);
-        let is_wanted = node != self.me && self.validators.contains(&node) && is_news;
+        let is_newer = self.book.get(node).is_none_or(|known| known.time_ms < record.time_ms);
+        let is_wanted = node != self.me && self.validators.contains(&node) && is_newer;
         (is_wanted && record.is_dialable(is_local(&source)) && record.is_authentic(self.chain))
             .then_some(())?;
         let has_moved = self.book.get(node).is_none_or(|known| known.address != record.address);
@@ -267,7 +269,8 @@ impl Discovery {
     }
 }
 
-/// Keeps the first observation on which the node listens, unless that is loopback and a later one is not.
+/// Chooses the observed IP address to advertise: `known`, unless it is missing, or is loopback and `seen` is not. An
+/// IPv6 `seen` is ignored if the node listens only on IPv4.
 fn choose_observed(listen: SocketAddr, known: Option<IpAddr>, seen: Option<IpAddr>) -> Option<IpAddr> {
     let seen = seen.filter(|ip| ip.is_ipv4() || listen.is_ipv6());
     known.into_iter().chain(seen).min_by_key(IpAddr::is_loopback)

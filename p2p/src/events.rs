@@ -1,7 +1,7 @@
-//! The queue of events towards the node, bounded by count and by bytes.
+//! The queue of events from the network to the node, bounded by count and by bytes.
 //!
-//! The swarm never waits for the node: what it can't queue it drops. A link's reader waits instead, which holds back
-//! the peer it reads from.
+//! The swarm never waits for the node: it drops events that do not fit. A validator link's reader waits instead, which
+//! applies backpressure to its peer.
 
 use crate::NetworkEvent;
 use crate::cuts::Cuts;
@@ -10,30 +10,30 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Places kept for connections and responses, which must not be crowded out by what peers send unasked.
+/// Capacity reserved for connection and response events, so that unsolicited traffic cannot crowd them out.
 const RESERVED_EVENTS: usize = 2048;
-/// How often a reader that found the queue full looks again.
+/// The interval at which a link's reader retries while the queue is full.
 const RETRY: Duration = Duration::from_millis(1);
 
 /// Why an event was not queued.
 #[derive(Debug)]
 pub(crate) enum PushError {
-    /// The node is behind; here is the event.
+    /// The queue is full. Carries the rejected event.
     Full(NetworkEvent),
-    /// The node or the network has gone.
+    /// The receiver was dropped, or the network has shut down.
     Closed,
 }
 
-/// The sending end.
+/// The sending end of the event queue.
 #[derive(Debug)]
 pub(crate) struct EventQueue {
-    inside: Mutex<Inside>,
+    state: Mutex<State>,
     byte_bound: usize,
     cuts: Arc<Cuts>,
 }
 
 #[derive(Debug)]
-struct Inside {
+struct State {
     sender: Option<mpsc::Sender<NetworkEvent>>,
     /// The size of each event in the channel, oldest first.
     sizes: VecDeque<usize>,
@@ -41,38 +41,39 @@ struct Inside {
 }
 
 impl EventQueue {
-    /// A queue of `events` bulk events of `bytes` in sum, and the end the node reads.
+    /// Creates a queue and its receiver. `events` and `bytes` are the limits that [`EventQueue::try_push`] enforces.
     pub(crate) fn new(
         events: usize,
         bytes: usize,
         cuts: Arc<Cuts>,
     ) -> (EventQueue, mpsc::Receiver<NetworkEvent>) {
         let (sender, receiver) = mpsc::channel(events.saturating_add(RESERVED_EVENTS));
-        let inside = Inside { sender: Some(sender), sizes: VecDeque::new(), bytes: 0 };
-        (EventQueue { inside: Mutex::new(inside), byte_bound: bytes, cuts }, receiver)
+        let state = State { sender: Some(sender), sizes: VecDeque::new(), bytes: 0 };
+        (EventQueue { state: Mutex::new(state), byte_bound: bytes, cuts }, receiver)
     }
 
-    /// Queues what peers send unasked, within both bounds and outside the reserved places. What a cut stops is dropped.
+    /// Queues a frame, gossip message or request, without using the reserved capacity. Drops the event if a cut
+    /// applies.
     pub(crate) fn try_push(&self, event: NetworkEvent) -> Result<(), PushError> {
-        if self.cuts.stops(&event) {
+        if self.cuts.blocks(&event) {
             return Ok(());
         }
-        let mut inside = self.lock();
-        let Some(free) = inside.settle() else { return Err(PushError::Closed) };
-        let over = inside.bytes.saturating_add(event.size()) > self.byte_bound && !inside.sizes.is_empty();
-        if over || free <= RESERVED_EVENTS { Err(PushError::Full(event)) } else { inside.push(event) }
+        let mut state = self.lock();
+        let Some(free) = state.release_consumed() else { return Err(PushError::Closed) };
+        let over = state.bytes.saturating_add(event.size()) > self.byte_bound && !state.sizes.is_empty();
+        if over || free <= RESERVED_EVENTS { Err(PushError::Full(event)) } else { state.push(event) }
     }
 
-    /// Queues a connection or a response, using the reserved places.
+    /// Queues a connection or response event, which may use the reserved capacity and exceed the byte limit.
     pub(crate) fn push_reserved(&self, event: NetworkEvent) -> Result<(), PushError> {
-        let mut inside = self.lock();
-        match inside.settle() {
-            Some(_) => inside.push(event),
+        let mut state = self.lock();
+        match state.release_consumed() {
+            Some(_) => state.push(event),
             None => Err(PushError::Closed),
         }
     }
 
-    /// Queues as [`EventQueue::try_push`], waiting while the node is behind. `false` once nobody listens.
+    /// Like [`EventQueue::try_push`], but waits while the queue is full. Returns `false` if the queue is closed.
     pub(crate) async fn push(&self, mut event: NetworkEvent) -> bool {
         loop {
             match self.try_push(event) {
@@ -84,19 +85,19 @@ impl EventQueue {
         }
     }
 
-    /// No event follows; the node's end reads `None` after the last.
+    /// Closes the queue. The receiver gets the remaining events and then `None`.
     pub(crate) fn close(&self) {
         self.lock().sender = None;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inside> {
-        self.inside.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Inside {
-    /// Forgets the sizes of events the node has taken, which it does oldest first. Returns the free places.
-    fn settle(&mut self) -> Option<usize> {
+impl State {
+    /// Subtracts the sizes of the events that the node has consumed. Returns the free capacity, or `None` if closed.
+    fn release_consumed(&mut self) -> Option<usize> {
         let sender = self.sender.as_ref().filter(|sender| !sender.is_closed())?;
         let free = sender.capacity();
         let waiting = sender.max_capacity().saturating_sub(free);

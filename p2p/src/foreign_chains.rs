@@ -1,4 +1,4 @@
-//! Nodes of other chains that connected to this one: for whoever has to find out why a network does not come together.
+//! Recently seen peers of other chains, for diagnosing why a network's nodes do not connect.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -6,31 +6,31 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use witan_types::{ChainId, NodeId};
 
-/// The most nodes remembered. One more forgets whoever was met least lately.
+/// Maximum number of entries. Beyond it, the least recently seen node is evicted.
 const MAX_OTHERS: usize = 64;
-/// A node that was not met again for so long is forgotten: longer than a refused peer is kept away.
-const REMEMBERED: Duration = Duration::from_secs(90);
+/// How long a node stays listed after it was last seen. Longer than the default ban, during which it cannot reconnect.
+const RETENTION: Duration = Duration::from_secs(90);
 
 /// A node of another chain, or of another version of the protocol.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OtherChain {
-    /// Who.
+    /// The peer's node id.
     pub node: NodeId,
-    /// The other end of its last connection.
+    /// The remote address of the peer's last connection.
     pub address: SocketAddr,
-    /// Its chain; none if it speaks another version of the protocol.
+    /// The peer's chain, or `None` if it uses another version of the wire protocol.
     pub chain: Option<ChainId>,
-    /// How often it was met.
+    /// The number of times that the peer has connected with the wrong chain or version.
     pub times: u64,
 }
 
-/// All of them.
+/// The peers of other chains, each with the time at which it was last seen.
 #[derive(Debug, Default)]
-pub(crate) struct Others(Mutex<BTreeMap<NodeId, (OtherChain, Instant)>>);
+pub(crate) struct OtherChains(Mutex<BTreeMap<NodeId, (OtherChain, Instant)>>);
 
-impl Others {
-    /// A node said that it is of another chain.
-    pub(crate) fn met(&self, node: NodeId, address: SocketAddr, chain: Option<ChainId>, now: Instant) {
+impl OtherChains {
+    /// Records that a peer has identified itself with another chain or wire protocol version.
+    pub(crate) fn record(&self, node: NodeId, address: SocketAddr, chain: Option<ChainId>, now: Instant) {
         let mut others = self.lock();
         let times = others.get(&node).map_or(0, |(other, _)| other.times).saturating_add(1);
         others.insert(node, (OtherChain { node, address, chain, times }, now));
@@ -41,15 +41,15 @@ impl Others {
         }
     }
 
-    /// A node turned out to be of this chain.
+    /// Removes a peer that has now identified itself with this chain.
     pub(crate) fn forget(&self, node: NodeId) {
         self.lock().remove(&node);
     }
 
-    /// Those met lately, in the order of their ids.
+    /// The peers seen within [`RETENTION`], ordered by node id.
     pub(crate) fn list(&self, now: Instant) -> Vec<OtherChain> {
-        let lately = |at: &Instant| now.saturating_duration_since(*at) < REMEMBERED;
-        self.lock().values().filter(|(_, at)| lately(at)).map(|(other, _)| other.clone()).collect()
+        let is_recent = |at: &Instant| now.saturating_duration_since(*at) < RETENTION;
+        self.lock().values().filter(|(_, at)| is_recent(at)).map(|(other, _)| other.clone()).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, (OtherChain, Instant)>> {
@@ -71,27 +71,27 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_another_chain_is_counted_until_it_comes_back_with_the_right_one() {
-        let (others, now) = (Others::default(), Instant::now());
+    fn a_peer_of_another_chain_is_counted_until_it_is_forgotten() {
+        let (others, now) = (OtherChains::default(), Instant::now());
         let chain = Some(ChainId(Hash([7; 32])));
-        others.met(node(1), address(), None, now);
-        others.met(node(1), address(), chain, now);
-        let met = OtherChain { node: node(1), address: address(), chain, times: 2 };
-        assert_eq!(others.list(now), [met]);
+        others.record(node(1), address(), None, now);
+        others.record(node(1), address(), chain, now);
+        let record = OtherChain { node: node(1), address: address(), chain, times: 2 };
+        assert_eq!(others.list(now), [record]);
         others.forget(node(1));
         assert_eq!(others.list(now), []);
     }
 
     #[test]
-    fn who_was_not_met_lately_is_forgotten_and_nobody_can_fill_the_memory() {
-        let (others, start) = (Others::default(), Instant::now());
+    fn entries_expire_and_their_number_is_bounded() {
+        let (others, start) = (OtherChains::default(), Instant::now());
         for number in 0..=u8::try_from(MAX_OTHERS).unwrap() {
-            others.met(node(number), address(), None, start + Duration::from_secs(u64::from(number)));
+            others.record(node(number), address(), None, start + Duration::from_secs(u64::from(number)));
         }
         let now = start + Duration::from_secs(MAX_OTHERS as u64);
         let listed = others.list(now);
         assert_eq!(listed.len(), MAX_OTHERS);
         assert!(listed.iter().all(|other| other.node != node(0)), "the oldest made room");
-        assert_eq!(others.list(now + REMEMBERED), []);
+        assert_eq!(others.list(now + RETENTION), []);
     }
 }

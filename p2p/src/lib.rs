@@ -76,34 +76,34 @@ use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 use witan_types::{ChainId, GroupId, NodeId};
 
-/// The most bytes of one received gossip message. See [`Network::publish`] for what is sent.
+/// Maximum size of a received gossip message, in bytes. [`Network::publish`] has a lower limit for sending.
 pub const MAX_GOSSIP_BYTES: usize = 256 << 10;
 /// How long a request waits for its response.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest agent version kept of what a peer says of itself, in characters.
+/// The number of characters to which a peer's self-reported agent version is truncated.
 pub const MAX_VERSION_CHARS: usize = 64;
 
-/// What a network is started with.
+/// The settings for [`start`].
 #[derive(Clone)]
 pub struct NetworkConfig {
     /// The seed of this node's network identity, an ed25519 key. [`node_id`] gives its public half.
     pub identity_seed: [u8; 32],
-    /// Where to listen; `[::]` covers IPv4 too. Port 0 takes a free one; [`Network::listen_address`] says which.
+    /// The listen address; `[::]` covers IPv4 too. Port 0 picks a free port: see [`Network::listen_address`].
     pub listen: SocketAddr,
-    /// Whom to stay connected to. This node itself among them is ignored.
+    /// The peers to dial and stay connected to. An entry for this node is ignored.
     pub peers: Vec<PeerAddress>,
-    /// The chain. Part of every protocol name: nodes of two chains don't talk.
+    /// The chain id. It is part of every protocol name, so nodes of different chains exchange no messages.
     pub chain: ChainId,
-    /// Who keeps direct streams with each other, this node included if it is a validator.
+    /// All validators, including this node if it is a validator. They keep direct streams to each other.
     pub validators: Vec<NodeId>,
-    /// In a permissioned network, who may connect besides the validators; `None` lets anyone.
+    /// The non-validators that may connect to a permissioned network. `None` admits any node.
     pub allowed: Option<Vec<NodeId>>,
-    /// Whose gossip to join.
+    /// The groups whose gossip topics this node subscribes to.
     pub groups: Vec<GroupId>,
-    /// Of these, the groups that this node is a member of. Their sealed headers are no news to it: it takes part in that gossip only
-    /// while a node is connected that is no validator, to pass them on.
+    /// The subset of `groups` in which this node is a member. It gets their sealed headers without gossip, so it
+    /// subscribes to those topics only while a non-validator is connected, in order to forward them.
     pub member_of: Vec<GroupId>,
-    /// Bounds.
+    /// Resource limits.
     pub limits: Limits,
 }
 
@@ -116,44 +116,44 @@ impl std::fmt::Debug for NetworkConfig {
     }
 }
 
-/// The bounds a network keeps. Those on a node's own queues are for each peer.
+/// Limits on queues, connections and traffic. The limits on send queues apply per peer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Limits {
-    /// Frames that wait to be written to a peer, for each priority.
+    /// Maximum number of frames queued for a peer, per priority.
     pub queued_frames: usize,
-    /// Bytes of the frames that wait to be written to a peer, for each priority.
+    /// Maximum bytes of the frames queued for a peer, per priority.
     pub queued_bytes: usize,
-    /// Events that wait for the node, connections and responses apart.
+    /// Maximum number of events queued for the node. Connection and response events have extra capacity.
     pub queued_events: usize,
-    /// Bytes of the events that wait for the node.
+    /// Maximum bytes of the events queued for the node.
     pub queued_event_bytes: usize,
-    /// Messages of gossip that wait to be written to a peer.
+    /// Maximum number of gossip messages queued for a peer.
     pub queued_gossip: usize,
-    /// Connections accepted and not through their handshake yet.
+    /// Maximum number of inbound connections that have not completed their handshake.
     pub pending_inbound: usize,
-    /// The same from one address that is not loopback.
+    /// Maximum number of pending inbound handshakes from one non-loopback address.
     pub pending_inbound_per_address: usize,
-    /// Inbound connections of nodes that are no validators. Validators always have room.
+    /// Maximum number of inbound connections from non-validators. Validators are exempt.
     pub inbound: usize,
-    /// The same from one address that is not loopback, or from one network of 2^64 addresses of IPv6.
+    /// Maximum number of inbound non-validator connections from one non-loopback IPv4 address or IPv6 /64.
     pub inbound_per_address: usize,
-    /// The same from the loopback address, where a whole test network lives.
+    /// Replaces `inbound_per_address` for a loopback address, which all nodes of a local test network share.
     pub inbound_loopback: usize,
-    /// Connections with one node. One more closes the oldest.
+    /// Maximum number of connections with one node. A further connection closes the oldest.
     pub connections_per_node: usize,
-    /// Requests under way with one peer, inbound and outbound each.
+    /// Maximum number of requests in flight with one peer, in each direction.
     pub requests_per_peer: usize,
-    /// Requests of this node under way.
+    /// Maximum number of outbound requests in flight, over all peers.
     pub requests: usize,
-    /// Bytes of answers on their way to nodes that are no validators. What is over is not sent: who asks and does not read must not
-    /// fill the memory here.
+    /// Maximum total bytes of the responses in flight to non-validators. Further responses are dropped, so that a peer
+    /// that never reads its responses cannot exhaust memory.
     pub answer_bytes: usize,
-    /// Bytes of gossip and requests a second that a peer may have delivered here. What is over is dropped, and
-    /// counts against the peer.
+    /// Rate limit on the gossip and requests from one peer, in bytes per second. Excess messages are dropped, and count
+    /// as misbehaviour unless the peer is a validator.
     pub peer_bytes_per_second: usize,
-    /// How long a peer with a bad score is refused.
+    /// How long a misbehaving non-validator is banned.
     pub ban: Duration,
-    /// How long a validator with a bad score is refused.
+    /// How long a misbehaving validator is banned.
     pub validator_ban: Duration,
 }
 
@@ -184,15 +184,15 @@ impl Default for Limits {
 /// Why a network did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
-    /// The address to listen on is taken, or is none of this machine's.
+    /// The listen address is in use, or does not belong to this machine.
     #[error("can't listen on {address}: {reason}")]
     Listen {
-        /// The address asked for.
+        /// The configured listen address.
         address: SocketAddr,
-        /// What the system says.
+        /// The underlying error message.
         reason: String,
     },
-    /// A peer, validator or allowed node whose id is no ed25519 public key.
+    /// The id of a peer, validator or allowed node is not an ed25519 public key.
     #[error("{0} is not an ed25519 public key")]
     NoKey(NodeId),
     /// libp2p refused its configuration.
@@ -200,18 +200,18 @@ pub enum NetworkError {
     Libp2p(String),
 }
 
-/// What a frame carries, and so how urgent it is.
+/// The send priority of a frame, from highest to lowest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Priority {
     /// Consensus messages. When the queue is full the new frame is refused.
     Vote,
-    /// Batches of transactions. When the queue is full the oldest frame makes room.
+    /// Batches of transactions. When the queue is full the oldest frames are dropped.
     Batch,
-    /// Help for a peer that is behind. When the queue is full the oldest frame makes room.
+    /// Catch-up traffic for a lagging peer. When the queue is full the oldest frames are dropped.
     Sync,
 }
 
-/// What gossip is about.
+/// A gossip topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Topic {
     /// Transactions for a group.
@@ -220,55 +220,55 @@ pub enum Topic {
     SealedHeaders(GroupId),
 }
 
-/// What the network tells the node.
+/// An event that the network delivers to the node.
 #[derive(Debug)]
 pub enum NetworkEvent {
-    /// A first connection with this node stands. If both are validators, frames sent from now on are queued.
+    /// The first connection with a peer is established. Between validators, frames can be sent from now on.
     Connected(NodeId),
-    /// The last connection with this node is gone, and with it what was queued for it.
+    /// The last connection with a peer has closed. Frames queued for the peer are discarded.
     Disconnected(NodeId),
     /// A frame from a validator. At most [`MAX_FRAME_BYTES`].
     Frame {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// What it sent.
+        /// The payload.
         bytes: Vec<u8>,
-        /// Dropping it lets more come from there.
+        /// The backpressure permit. Drop it after processing the frame, so that more can be read from the sender.
         room: LinkRoom,
     },
     /// A gossip message. At most [`MAX_GOSSIP_BYTES`].
     Gossip {
-        /// About what.
+        /// The topic on which the message was published.
         topic: Topic,
-        /// Who passed it on: not its author, whom nothing names.
+        /// The peer that delivered the message. Gossip is anonymous, so the publisher is unknown.
         from: NodeId,
-        /// What [`Network::pass_on`] takes. Nobody else hears it from here before that.
+        /// The token for [`Network::pass_on`]. The message is not forwarded before that call.
         token: GossipToken,
-        /// What it says.
+        /// The payload.
         bytes: Vec<u8>,
     },
-    /// A peer asks something. At most [`MAX_REQUEST_BYTES`].
+    /// A request from a peer. At most [`MAX_REQUEST_BYTES`].
     Request {
-        /// Who asks.
+        /// The requesting peer.
         from: NodeId,
-        /// What [`Network::respond`] takes. Dropping it refuses the request.
+        /// The token for [`Network::respond`]. Dropping it refuses the request.
         token: ResponseToken,
-        /// What is asked.
+        /// The payload.
         bytes: Vec<u8>,
     },
-    /// The one outcome of a [`Network::request`].
+    /// The outcome of a [`Network::request`]. Each request has exactly one outcome.
     Response {
-        /// Who was asked.
+        /// The peer to which the request was sent.
         from: NodeId,
         /// The id given with the request.
         id: u64,
-        /// The answer, at most [`MAX_RESPONSE_BYTES`], or why there is none.
+        /// The response, of at most [`MAX_RESPONSE_BYTES`], or the reason for the failure.
         result: Result<Vec<u8>, RequestError>,
     },
 }
 
 impl NetworkEvent {
-    /// Bytes that it brings.
+    /// The size of the event's payload, in bytes.
     pub fn size(&self) -> usize {
         match self {
             NetworkEvent::Connected(_) | NetworkEvent::Disconnected(_) => 0,
@@ -280,14 +280,14 @@ impl NetworkEvent {
     }
 }
 
-/// Names a gossip message that was heard and not passed on yet.
+/// Identifies a received gossip message that has not been forwarded yet.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct GossipToken {
     pub(crate) from: NodeId,
     pub(crate) id: Vec<u8>,
 }
 
-/// The right to answer one request, within [`REQUEST_TIMEOUT`].
+/// A handle for responding to one request, valid for [`REQUEST_TIMEOUT`].
 #[derive(Debug)]
 pub struct ResponseToken {
     pub(crate) to: NodeId,
@@ -296,7 +296,7 @@ pub struct ResponseToken {
 }
 
 impl ResponseToken {
-    /// Who asked.
+    /// The peer that sent the request.
     pub fn asker(&self) -> NodeId {
         self.to
     }
@@ -305,16 +305,16 @@ impl ResponseToken {
 /// Why a request has no response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RequestError {
-    /// No connection with that node.
+    /// The peer is not connected.
     #[error("not connected")]
     NotConnected,
-    /// Too many requests are under way here, or the request is over [`MAX_REQUEST_BYTES`].
+    /// This node has too many requests in flight, or the request exceeds [`MAX_REQUEST_BYTES`].
     #[error("too many requests in flight, or the request is too large")]
     Refused,
     /// No answer within [`REQUEST_TIMEOUT`].
     #[error("timed out")]
     Timeout,
-    /// The peer, or the connection, ended the request: it won't answer this, or it is overloaded.
+    /// The peer declined the request or is overloaded, or the connection closed.
     #[error("the peer closed the request")]
     Closed,
 }
@@ -322,46 +322,46 @@ pub enum RequestError {
 /// A connected peer.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PeerInfo {
-    /// Who.
+    /// The peer's node id.
     pub node: NodeId,
-    /// The other end of the newest connection.
+    /// The remote address of the newest connection.
     pub address: SocketAddr,
-    /// Whether it is a validator.
+    /// Whether the peer is a validator.
     pub validator: bool,
-    /// Whether it dialed us, in the newest connection.
+    /// Whether the peer dialed the newest connection.
     pub inbound: bool,
-    /// How long the last round trip took.
+    /// The round-trip time of the last answered ping.
     pub rtt: Option<Duration>,
-    /// What it says it runs, at most [`MAX_VERSION_CHARS`] printable characters; empty until it says so.
+    /// The peer's agent version, of at most [`MAX_VERSION_CHARS`] printable characters. Empty until it is received.
     pub version: String,
-    /// Whether it has announced that it understands state sync requests.
+    /// Whether the peer has announced that it understands state sync requests.
     pub state_sync: bool,
-    /// Whether it has announced that it can confirm a transaction's expiry and versions.
+    /// Whether the peer has announced that it can confirm a transaction's expiry and versions.
     pub outcomes: bool,
-    /// The newest protocol version that it supports, once it has identified itself.
+    /// The newest protocol version that the peer supports, once it has identified itself.
     pub protocol: Option<u32>,
-    /// Frames that wait to be written to it.
+    /// The number of frames queued for the peer.
     pub queued_frames: usize,
-    /// Bytes of those frames.
+    /// The bytes of the frames queued for the peer.
     pub queued_bytes: usize,
-    /// Since when it is connected.
+    /// The time since which the peer has been continuously connected.
     pub connected_since: SystemTime,
-    /// The failure detector's phi, from 0 to [`MAX_SUSPICION`]: a live peer leaves pings unanswered for this long with a
-    /// probability of at most 10^-phi.
+    /// The failure detector's phi, from 0 to [`MAX_SUSPICION`]: a live peer leaves pings unanswered for this long with
+    /// a probability of at most 10^-phi.
     pub suspicion: u32,
 }
 
-/// The network identity of a seed.
+/// Derives the node id from an identity seed.
 ///
 /// # Errors
-/// None for any seed in practice: [`NetworkError::Libp2p`] passes on what libp2p's constructor may say.
+/// [`NetworkError::Libp2p`] if libp2p rejects the seed, which does not happen in practice.
 pub fn node_id(identity_seed: [u8; 32]) -> Result<NodeId, NetworkError> {
     let peer = network::identity(identity_seed)?.public().to_peer_id();
     address::node_of(&peer)
         .ok_or_else(|| NetworkError::Libp2p("the identity is not an ed25519 key".to_owned()))
 }
 
-/// Whether an ID is an ed25519 public key, as that of every node is.
+/// Whether `node` is an ed25519 public key, as every node id must be.
 pub fn is_node_id(node: NodeId) -> bool {
     address::peer_of(node).is_some()
 }

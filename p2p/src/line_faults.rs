@@ -1,4 +1,4 @@
-//! Bad lines to peers, for rehearsing bad networks: what is sent over one is held until it is due, lost or repeated.
+//! Fault injection: unreliable network links ("lines") that delay, drop, duplicate or reorder outbound messages.
 
 use crate::{Priority, ResponseToken};
 use std::cmp::Reverse;
@@ -9,83 +9,83 @@ use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use witan_types::NodeId;
 
-/// The most messages held at a time. More are lost, as a router's queue loses them.
+/// Maximum number of delayed messages. Further messages are dropped, as by a router with a full queue.
 const MAX_HELD: usize = 1 << 16;
-/// The most bytes of them.
+/// Maximum total size of the delayed messages.
 const MAX_HELD_BYTES: usize = 64 << 20;
-/// What is overtaken arrives at least so much later than in order.
-const OVERTAKEN_BY: Duration = Duration::from_millis(20);
+/// The minimum extra delay of a reordered message.
+const REORDER_DELAY: Duration = Duration::from_millis(20);
 
-/// What a line does to what this node sends to a peer: frames, requests and answers. All that is 0 does nothing. Gossip,
-/// which anyone may pass on, takes other ways.
+/// The faults injected into the frames, requests and responses that this node sends to a peer. A zero field has no
+/// effect. Gossip is unaffected, since any peer may relay it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Line {
-    /// Everything takes this much longer.
+    /// Fixed delay added to every message.
     pub delay: Duration,
-    /// And up to this much more, in order all the same.
+    /// Maximum random delay on top of `delay`. Jitter does not reorder messages.
     pub jitter: Duration,
-    /// So many of 100 messages are lost.
+    /// Percentage of messages that are dropped.
     pub loss_percent: u8,
-    /// So many of 100 frames arrive twice.
+    /// Percentage of frames that are delivered twice.
     pub duplicate_percent: u8,
-    /// So many of 100 are overtaken by what is sent after them.
+    /// Percentage of messages that are delayed further, so that later messages overtake them.
     pub reorder_percent: u8,
-    /// At most so many bytes a second pass; 0 is no limit.
+    /// Bandwidth limit in bytes per second, or 0 for no limit.
     pub bytes_per_second: u64,
 }
 
-/// What is on its way.
+/// An outbound message.
 #[derive(Debug)]
-pub(crate) enum Cargo {
+pub(crate) enum Outbound {
     Frame(Priority, Arc<[u8]>),
     Request { id: u64, bytes: Vec<u8> },
     Answer { token: ResponseToken, bytes: Vec<u8> },
 }
 
-impl Cargo {
+impl Outbound {
     fn len(&self) -> usize {
         match self {
-            Cargo::Frame(_, bytes) => bytes.len(),
-            Cargo::Request { bytes, .. } | Cargo::Answer { bytes, .. } => bytes.len(),
+            Outbound::Frame(_, bytes) => bytes.len(),
+            Outbound::Request { bytes, .. } | Outbound::Answer { bytes, .. } => bytes.len(),
         }
     }
 
-    /// The same once more. Requests and answers come once: libp2p pairs them.
-    fn again(&self) -> Option<Cargo> {
+    /// Copies a frame. Requests and responses cannot be duplicated, because libp2p pairs them one to one.
+    fn duplicate(&self) -> Option<Outbound> {
         match self {
-            Cargo::Frame(priority, frame) => Some(Cargo::Frame(*priority, Arc::clone(frame))),
-            Cargo::Request { .. } | Cargo::Answer { .. } => None,
+            Outbound::Frame(priority, frame) => Some(Outbound::Frame(*priority, Arc::clone(frame))),
+            Outbound::Request { .. } | Outbound::Answer { .. } => None,
         }
     }
 }
 
-/// What became of something that was to be sent.
+/// The result of applying link faults to a message.
 #[derive(Debug)]
-pub(crate) enum Fate {
-    /// No line is in its way: here it is back.
-    Free(Cargo),
-    /// It is held; `begins` says that nothing was before, so that somebody has to deliver from now on.
-    Held { begins: bool },
-    /// It is lost.
-    Lost(Cargo),
+pub(crate) enum FaultOutcome {
+    /// The link has no faults, so the caller sends the message at once.
+    Unaffected(Outbound),
+    /// The message is delayed. If `start_task` is `true`, no delivery task is running and the caller must start it.
+    Held { start_task: bool },
+    /// The message is dropped.
+    Lost(Outbound),
 }
 
-/// All lines, and what they hold. Nobody pays more than a look at a flag while there is none.
+/// The faulty links and their delayed messages. While no link is faulty, a send costs only one extra atomic load.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
     any: AtomicBool,
-    inside: Mutex<Inside>,
+    state: Mutex<State>,
     earlier: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Inside {
-    lines: BTreeMap<NodeId, (Line, Course)>,
+struct State {
+    lines: BTreeMap<NodeId, (Line, Timing)>,
     held: BinaryHeap<Reverse<Held>>,
     bytes: usize,
     number: u64,
-    /// Whether somebody delivers.
-    delivers: bool,
+    /// Whether a delivery task is running.
+    has_delivery_task: bool,
 }
 
 #[derive(Debug)]
@@ -93,30 +93,30 @@ struct Held {
     due: Instant,
     number: u64,
     to: NodeId,
-    cargo: Cargo,
+    message: Outbound,
 }
 
-/// What is due first.
+/// The status of the earliest delayed message.
 enum Due {
-    Now(NodeId, Cargo),
+    Now(NodeId, Outbound),
     At(Instant),
     Never,
 }
 
-/// How far a line is.
+/// The timing state of one faulty link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Course {
-    /// When the next bytes may begin to pass.
+struct Timing {
+    /// The time at which the bandwidth limit lets the next transmission start.
     free_at: Instant,
-    /// When the last message in order arrives.
+    /// The delivery time of the last message that was not reordered.
     last: Instant,
 }
 
 impl Line {
-    /// When a message of so many bytes arrives: never, once, or twice. Draws are below 100.
+    /// Returns a message's delivery times: none if it is lost, two if duplicated. `draw` yields numbers in `0..100`.
     fn arrivals(
         &self,
-        course: &mut Course,
+        timing: &mut Timing,
         bytes: usize,
         now: Instant,
         draw: &mut dyn FnMut() -> u8,
@@ -127,74 +127,74 @@ impl Line {
         let mut due = now;
         if self.bytes_per_second > 0 {
             let takes = bytes as f64 / self.bytes_per_second as f64;
-            course.free_at = course.free_at.max(now) + Duration::from_secs_f64(takes);
-            due = course.free_at;
+            timing.free_at = timing.free_at.max(now) + Duration::from_secs_f64(takes);
+            due = timing.free_at;
         }
         due += self.delay + self.jitter * u32::from(draw()) / 100;
         if draw() < self.reorder_percent {
-            due += self.delay + self.jitter + OVERTAKEN_BY;
+            due += self.delay + self.jitter + REORDER_DELAY;
         } else {
-            due = due.max(course.last);
-            course.last = due;
+            due = due.max(timing.last);
+            timing.last = due;
         }
         vec![due; 1 + usize::from(draw() < self.duplicate_percent)]
     }
 }
 
 impl Lines {
-    /// Replaces all lines. What they hold still arrives.
+    /// Replaces all link faults. Messages that are already delayed are still delivered.
     pub(crate) fn set(&self, lines: BTreeMap<NodeId, Line>) {
         let now = Instant::now();
-        let mut inside = self.lock();
+        let mut state = self.lock();
         self.any.store(!lines.is_empty(), Ordering::Release);
-        let earlier = std::mem::take(&mut inside.lines);
-        let course =
-            |node| earlier.get(&node).map_or(Course { free_at: now, last: now }, |(_, course)| *course);
-        inside.lines = lines.into_iter().map(|(node, line)| (node, (line, course(node)))).collect();
+        let earlier = std::mem::take(&mut state.lines);
+        let timing =
+            |node| earlier.get(&node).map_or(Timing { free_at: now, last: now }, |(_, timing)| *timing);
+        state.lines = lines.into_iter().map(|(node, line)| (node, (line, timing(node)))).collect();
     }
 
-    /// Sends something on its way over the line to a peer, if there is one.
-    pub(crate) fn enter(&self, to: NodeId, cargo: Cargo) -> Fate {
+    /// Applies the faults of the link to peer `to`, if any, to a message.
+    pub(crate) fn apply(&self, to: NodeId, message: Outbound) -> FaultOutcome {
         if !self.any.load(Ordering::Acquire) {
-            return Fate::Free(cargo);
+            return FaultOutcome::Unaffected(message);
         }
         let now = Instant::now();
-        let mut inside = self.lock();
-        let Some((line, course)) = inside.lines.get_mut(&to) else { return Fate::Free(cargo) };
-        let arrivals = line.arrivals(course, cargo.len(), now, &mut || rand::random_range(0..100));
-        let Some((first, again)) = arrivals.split_first() else { return Fate::Lost(cargo) };
-        let second = again.first().and_then(|due| Some((*due, cargo.again()?)));
-        let fate = self.hold(&mut inside, to, cargo, *first);
-        if let (Fate::Held { .. }, Some((due, cargo))) = (&fate, second) {
-            self.hold(&mut inside, to, cargo, due);
+        let mut state = self.lock();
+        let Some((line, timing)) = state.lines.get_mut(&to) else { return FaultOutcome::Unaffected(message) };
+        let arrivals = line.arrivals(timing, message.len(), now, &mut || rand::random_range(0..100));
+        let Some((first, duplicate)) = arrivals.split_first() else { return FaultOutcome::Lost(message) };
+        let second = duplicate.first().and_then(|due| Some((*due, message.duplicate()?)));
+        let outcome = self.hold(&mut state, to, message, *first);
+        if let (FaultOutcome::Held { .. }, Some((due, message))) = (&outcome, second) {
+            self.hold(&mut state, to, message, due);
         }
-        fate
+        outcome
     }
 
-    /// Holds something for so long, whatever the line.
-    pub(crate) fn hold_for(&self, to: NodeId, cargo: Cargo, lasts: Duration) -> Fate {
-        self.hold(&mut self.lock(), to, cargo, Instant::now() + lasts)
+    /// Delays a message by `delay`, regardless of the link's faults.
+    pub(crate) fn hold_for(&self, to: NodeId, message: Outbound, delay: Duration) -> FaultOutcome {
+        self.hold(&mut self.lock(), to, message, Instant::now() + delay)
     }
 
-    fn hold(&self, inside: &mut Inside, to: NodeId, cargo: Cargo, due: Instant) -> Fate {
-        if inside.held.len() >= MAX_HELD || inside.bytes.saturating_add(cargo.len()) > MAX_HELD_BYTES {
-            return Fate::Lost(cargo);
+    fn hold(&self, state: &mut State, to: NodeId, message: Outbound, due: Instant) -> FaultOutcome {
+        if state.held.len() >= MAX_HELD || state.bytes.saturating_add(message.len()) > MAX_HELD_BYTES {
+            return FaultOutcome::Lost(message);
         }
-        inside.bytes += cargo.len();
-        inside.number += 1;
-        let number = inside.number;
-        if inside.held.peek().is_some_and(|Reverse(first)| due < first.due) {
+        state.bytes += message.len();
+        state.number += 1;
+        let number = state.number;
+        if state.held.peek().is_some_and(|Reverse(first)| due < first.due) {
             self.earlier.notify_one();
         }
-        inside.held.push(Reverse(Held { due, number, to, cargo }));
-        Fate::Held { begins: !std::mem::replace(&mut inside.delivers, true) }
+        state.held.push(Reverse(Held { due, number, to, message }));
+        FaultOutcome::Held { start_task: !std::mem::replace(&mut state.has_delivery_task, true) }
     }
 
-    /// Waits for what is due next. None once nothing is held: then whoever holds something next has to deliver.
-    pub(crate) async fn next(&self) -> Option<(NodeId, Cargo)> {
+    /// Waits for the next due message. Returns `None` when none is left, and the delivery task must then exit.
+    pub(crate) async fn next(&self) -> Option<(NodeId, Outbound)> {
         loop {
             let due = match self.take_due(Instant::now()) {
-                Due::Now(to, cargo) => return Some((to, cargo)),
+                Due::Now(to, message) => return Some((to, message)),
                 Due::At(due) => due,
                 Due::Never => return None,
             };
@@ -206,22 +206,22 @@ impl Lines {
     }
 
     fn take_due(&self, now: Instant) -> Due {
-        let mut inside = self.lock();
-        match inside.held.peek().map(|Reverse(first)| first.due) {
+        let mut state = self.lock();
+        match state.held.peek().map(|Reverse(first)| first.due) {
             None => {
-                inside.delivers = false;
+                state.has_delivery_task = false;
                 Due::Never
             }
             Some(due) if due > now => Due::At(due),
-            Some(_) => inside.held.pop().map_or(Due::Never, |Reverse(held)| {
-                inside.bytes -= held.cargo.len();
-                Due::Now(held.to, held.cargo)
+            Some(_) => state.held.pop().map_or(Due::Never, |Reverse(held)| {
+                state.bytes -= held.message.len();
+                Due::Now(held.to, held.message)
             }),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inside> {
-        self.inside.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

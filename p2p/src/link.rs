@@ -1,5 +1,5 @@
-//! The validators' stream protocol as a libp2p behaviour: it accepts the protocol from link partners alone (anyone
-//! else finds it not spoken here), opens a stream when told to, and hands streams over.
+//! The validators' stream protocol as a libp2p behaviour. It opens streams on request and hands negotiated streams to
+//! the driver. The protocol is offered only to link partners: the other validators, if this node is a validator.
 
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, OutboundUpgrade, UpgradeInfo};
@@ -16,10 +16,10 @@ use std::convert::Infallible;
 use std::fmt;
 use std::task::{Context, Poll};
 
-/// Streams a connection may hold ready before the behaviour takes them. More are reset.
+/// Maximum number of negotiated streams that a connection buffers for the behaviour. Further streams are reset.
 const MAX_READY: usize = 4;
 
-/// A stream on a connection with a partner, or that there is none.
+/// A stream with a link partner has opened or failed to open.
 #[derive(Debug)]
 pub(crate) struct Event {
     pub(crate) peer: PeerId,
@@ -27,13 +27,13 @@ pub(crate) struct Event {
     pub(crate) opened: Opened,
 }
 
-/// What came of a connection.
+/// The result of negotiating a stream.
 pub(crate) enum Opened {
-    /// The partner's stream, to read.
+    /// A stream that the peer opened, from which this node reads.
     Inbound(Stream),
-    /// The stream asked for, to write.
+    /// A stream that this node opened, to which it writes.
     Outbound(Stream),
-    /// The stream asked for was refused.
+    /// The outbound stream could not be opened.
     Failed,
 }
 
@@ -47,12 +47,11 @@ impl fmt::Debug for Opened {
     }
 }
 
-/// The behaviour.
 pub(crate) struct Behaviour {
     protocol: StreamProtocol,
     partners: BTreeSet<PeerId>,
     connections: BTreeMap<ConnectionId, PeerId>,
-    actions: VecDeque<ToSwarm<Event, Order>>,
+    actions: VecDeque<ToSwarm<Event, HandlerCommand>>,
 }
 
 impl Behaviour {
@@ -60,13 +59,13 @@ impl Behaviour {
         Behaviour { protocol, partners, connections: BTreeMap::new(), actions: VecDeque::new() }
     }
 
-    /// Opens a stream on a connection. An [`Event`] tells the outcome, unless the connection closes first.
+    /// Opens a stream on a connection. An [`Event`] reports the outcome, unless the connection closes first.
     pub(crate) fn open(&mut self, peer_id: PeerId, connection: ConnectionId) {
         let handler = NotifyHandler::One(connection);
-        self.actions.push_back(ToSwarm::NotifyHandler { peer_id, handler, event: Order::Open });
+        self.actions.push_back(ToSwarm::NotifyHandler { peer_id, handler, event: HandlerCommand::Open });
     }
 
-    /// Changes who the partners are, on standing connections too.
+    /// Replaces the set of link partners, and updates the handlers of existing connections.
     pub(crate) fn set_partners(&mut self, partners: BTreeSet<PeerId>) {
         for (connection, peer) in &self.connections {
             let allow = partners.contains(peer);
@@ -75,7 +74,7 @@ impl Behaviour {
                 self.actions.push_back(ToSwarm::NotifyHandler {
                     peer_id: *peer,
                     handler,
-                    event: Order::Allow(allow),
+                    event: HandlerCommand::Allow(allow),
                 });
             }
         }
@@ -141,19 +140,19 @@ impl NetworkBehaviour for Behaviour {
     }
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<ToSwarm<Event, THandlerInEvent<Self>>> {
-        // No waker: actions are added by the task that polls the swarm, which polls again after each of its turns.
+        // No waker is needed: only the swarm task adds actions, and it polls again in its next loop iteration.
         self.actions.pop_front().map_or(Poll::Pending, Poll::Ready)
     }
 }
 
-/// What the behaviour tells the handler of a connection.
+/// A command from the behaviour to a connection's handler.
 #[derive(Debug)]
-pub(crate) enum Order {
+pub(crate) enum HandlerCommand {
     Open,
     Allow(bool),
 }
 
-/// One connection's part.
+/// The link protocol's state for one connection.
 pub(crate) struct Handler {
     protocol: StreamProtocol,
     partner: bool,
@@ -170,7 +169,7 @@ impl Handler {
 }
 
 impl ConnectionHandler for Handler {
-    type FromBehaviour = Order;
+    type FromBehaviour = HandlerCommand;
     type ToBehaviour = Opened;
     type InboundProtocol = Upgrade;
     type OutboundProtocol = Upgrade;
@@ -196,10 +195,10 @@ impl ConnectionHandler for Handler {
         Poll::Pending
     }
 
-    fn on_behaviour_event(&mut self, order: Order) {
-        match order {
-            Order::Open => self.open = true,
-            Order::Allow(partner) => self.partner = partner,
+    fn on_behaviour_event(&mut self, command: HandlerCommand) {
+        match command {
+            HandlerCommand::Open => self.open = true,
+            HandlerCommand::Allow(partner) => self.partner = partner,
         }
     }
 
@@ -217,7 +216,7 @@ impl ConnectionHandler for Handler {
     }
 }
 
-/// The stream as it is, under the protocol's name; without one, nothing.
+/// An upgrade that negotiates the protocol and returns the raw stream. With `None`, it offers no protocol.
 pub(crate) struct Upgrade(Option<StreamProtocol>);
 
 impl UpgradeInfo for Upgrade {

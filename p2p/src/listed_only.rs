@@ -13,8 +13,8 @@ use std::ops::{Deref, DerefMut};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// Drops everything that unlisted peers send to `B`. Without its subscriptions and queries, such a peer also receives
-/// nothing. Gossipsub's own blacklist would still publish to it.
+/// Drops everything that peers outside the allowlist send to `B`. Such a peer also receives nothing, because its
+/// subscriptions and queries are dropped. Gossipsub's own blacklist would still publish to it.
 pub(crate) struct ListedOnly<B: NetworkBehaviour> {
     inner: B,
     members: Members,
@@ -31,7 +31,7 @@ impl<B: NetworkBehaviour> ListedOnly<B> {
         ListedOnly { pacer: Some(Pacer::new(interval)), ..self }
     }
 
-    /// The caller must disconnect the peers whose listing changes, because they subscribe once per connection.
+    /// The caller must disconnect peers that enter or leave the allowlist, because they subscribe once per connection.
     pub(crate) fn set_members(&mut self, members: &Members) {
         self.members = members.clone();
     }

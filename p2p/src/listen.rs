@@ -4,8 +4,8 @@ use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Checks that `address` is free and settles which port 0 becomes. libp2p binds with `SO_REUSEPORT`, so a second node
-/// on a taken port would steal half its connections unnoticed; a plain bind fails instead.
+/// Checks that `address` is free, and resolves port 0 to a free port. libp2p binds with `SO_REUSEPORT`, so a second
+/// node on the same port would silently take half of the connections; a plain bind fails instead.
 pub(crate) fn free_address(address: SocketAddr) -> io::Result<SocketAddr> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     if address.ip() == Ipv6Addr::UNSPECIFIED {
@@ -24,7 +24,7 @@ pub(crate) fn listeners(address: SocketAddr) -> impl Iterator<Item = SocketAddr>
     std::iter::once(canonical(address)).chain(ipv4)
 }
 
-/// An IPv4-mapped address as IPv4, since an IPv6-only socket can neither bind nor dial it.
+/// Converts an IPv4-mapped address to IPv4, since an IPv6-only socket can neither bind nor dial it.
 pub(crate) fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }

@@ -17,7 +17,7 @@ const STREAM_WINDOW_BYTES: usize = yamux::DEFAULT_CREDIT as usize;
 /// round-trip time of 100 ms.
 const WINDOW_GROWTH_BYTES: usize = 8 << 20;
 
-/// The connection upgrade.
+/// The libp2p connection upgrade that sets up yamux.
 #[derive(Clone, Debug)]
 pub(crate) struct Yamux(yamux::Config);
 
@@ -109,7 +109,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
     ) -> Poll<Result<StreamMuxerEvent, ConnectionError>> {
         if let Poll::Ready(stream) = self.poll_connection(cx) {
             self.inbound.push_back(stream?);
-            // libp2p calls every method from one task, so this also gets the stream taken.
+            // libp2p calls every method from one task, so this wake-up also makes it call `poll_inbound`.
             cx.waker().wake_by_ref();
         }
         Poll::Pending

@@ -7,10 +7,10 @@ use crate::counters::{Counters, Tally};
 use crate::cuts::{Cut, Cuts};
 use crate::discovery::{Discovery, DiscoveryConfig};
 use crate::events::EventQueue;
-use crate::foreign_chains::{OtherChain, Others};
+use crate::foreign_chains::{OtherChain, OtherChains};
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::handshakes::{HandshakeFailure, HandshakeFailures};
-use crate::line_faults::{Cargo, Fate, Line, Lines};
+use crate::line_faults::{FaultOutcome, Line, Lines, Outbound};
 use crate::peers::PeerTable;
 use crate::resolver::Resolver;
 use crate::score::Misbehaviour;
@@ -30,17 +30,17 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use witan_types::{GroupId, NodeId};
 
-/// Commands that wait for the swarm. More are refused: the swarm is stuck or flooded by its own node.
+/// Capacity of the swarm task's command queue. Commands are dropped if the task is stuck or flooded by its own node.
 const MAX_COMMANDS: usize = 4096;
 
-/// A running network. Clones are the same one; it ends with [`Network::shutdown`], or with the last clone.
+/// A cloneable handle to a running network, which stops on [`Network::shutdown`] or when the last handle is dropped.
 #[derive(Clone, Debug)]
 pub struct Network {
     shared: Arc<Shared>,
     commands: mpsc::Sender<Command>,
 }
 
-/// What the handle and the swarm's task both hold.
+/// State shared between the handles and the swarm task.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) me: NodeId,
@@ -48,10 +48,10 @@ pub(crate) struct Shared {
     pub(crate) peers: PeerTable,
     pub(crate) events: EventQueue,
     pub(crate) tally: Tally,
-    pub(crate) others: Others,
+    pub(crate) others: OtherChains,
     pub(crate) unreached: UnreachedTable,
     pub(crate) handshakes: HandshakeFailures,
-    /// The members that the task has yet to apply. A full command queue must not lose a removal.
+    /// The pending membership update. It bypasses the command queue, so that a full queue cannot lose a removal.
     next_members: Mutex<Option<Members>>,
     pub(crate) cuts: Arc<Cuts>,
     pub(crate) own_topics: TopicSet,
@@ -59,11 +59,11 @@ pub(crate) struct Shared {
     runtime: Handle,
 }
 
-/// Listens, and starts connecting. The receiver gets everything that happens; while it isn't read, validators are
-/// held back and what others send is dropped.
+/// Starts listening and dialing, and returns the handle and the event receiver. While the receiver is full, validator
+/// links apply backpressure, and inbound gossip and requests are dropped.
 ///
 /// # Errors
-/// [`NetworkError`]: the address is taken, or an id in `config` is no key.
+/// [`NetworkError`] if the listen address is unavailable, or an id in `config` is not an ed25519 public key.
 pub fn start(
     config: NetworkConfig,
     runtime: &Handle,
@@ -96,7 +96,7 @@ pub(crate) fn start_with(
     if let Some(unknown) = config.peers.iter().find(|peer| peer_of(peer.node).is_none()) {
         return Err(NetworkError::NoKey(unknown.node));
     }
-    let _inside = runtime.enter();
+    let _guard = runtime.enter();
     let own_topics =
         TopicSet::new(topics(config.chain, &config.groups).into_keys().collect::<HashSet<_>>().into());
     let (swarm, listen) =
@@ -105,8 +105,7 @@ pub(crate) fn start_with(
     let (events, receiver) =
         EventQueue::new(bounds.queued_events, bounds.queued_event_bytes, Arc::clone(&cuts));
     let me = node_of(&me).ok_or_else(|| libp2p_error("the identity is not an ed25519 key"))?;
-    let (peers, tally, others) = (PeerTable::default(), Tally::default(), Others::default());
-    let (lines, kept) = (Lines::default(), runtime.clone());
+    let (peers, tally, others) = (PeerTable::default(), Tally::default(), OtherChains::default());
     let shared = Arc::new(Shared {
         me,
         listen,
@@ -119,8 +118,8 @@ pub(crate) fn start_with(
         next_members: Mutex::default(),
         cuts,
         own_topics,
-        lines,
-        runtime: kept,
+        lines: Lines::default(),
+        runtime: runtime.clone(),
     });
     let (commands, inbox) = mpsc::channel(MAX_COMMANDS);
     let discovery = discovery.map(|settings| Discovery::new(settings, (me, keypair), config.chain, listen));
@@ -149,57 +148,58 @@ fn members(
 }
 
 impl Network {
-    /// Queues a frame of at most [`crate::MAX_FRAME_BYTES`] for a validator. Never blocks. `false` if it was given
-    /// up: the peer is not connected, no validator, or its queue is full of votes. `true` promises no delivery.
+    /// Queues a frame of at most [`crate::MAX_FRAME_BYTES`] for a validator, without blocking. Returns `false` if the
+    /// frame was dropped, as when the peer is not a connected validator or its vote queue is full. `true` does not
+    /// guarantee delivery.
     pub fn send(&self, to: NodeId, priority: Priority, frame: Arc<[u8]>) -> bool {
-        match self.shared.lines.enter(to, Cargo::Frame(priority, frame)) {
-            Fate::Free(cargo) => self.deliver(to, cargo),
-            fate => self.follow(to, fate),
+        match self.shared.lines.apply(to, Outbound::Frame(priority, frame)) {
+            FaultOutcome::Unaffected(message) => self.deliver(to, message),
+            outcome => self.on_fault_outcome(to, outcome),
         }
     }
 
-    /// The same, after some time: for rehearsals of nodes that hold back what they have to say.
+    /// Like [`Network::send`], but after a delay. Fault injection uses this to make a node withhold messages.
     pub fn send_later(&self, to: NodeId, priority: Priority, frame: Arc<[u8]>, after: Duration) -> bool {
-        let fate = self.shared.lines.hold_for(to, Cargo::Frame(priority, frame), after);
-        self.follow(to, fate)
+        let outcome = self.shared.lines.hold_for(to, Outbound::Frame(priority, frame), after);
+        self.on_fault_outcome(to, outcome)
     }
 
-    /// Sees to what did not go straight.
-    fn follow(&self, to: NodeId, fate: Fate) -> bool {
-        match fate {
-            Fate::Held { begins } => {
-                if begins {
+    /// Acts on the result of fault injection. Returns `false` if the message was dropped.
+    fn on_fault_outcome(&self, to: NodeId, outcome: FaultOutcome) -> bool {
+        match outcome {
+            FaultOutcome::Held { start_task } => {
+                if start_task {
                     self.shared.runtime.spawn(self.clone().deliver_held());
                 }
                 return true;
             }
-            Fate::Lost(Cargo::Frame(..)) => self.shared.tally.frames_dropped.one(),
-            // On a real line nobody hears that it is lost: it times out.
-            Fate::Lost(Cargo::Request { id, .. }) => {
+            FaultOutcome::Lost(Outbound::Frame(..)) => self.shared.tally.frames_dropped.one(),
+            // On a real network, the sender notices a lost request only when it times out.
+            FaultOutcome::Lost(Outbound::Request { id, .. }) => {
                 let network = self.clone();
                 self.shared.runtime.spawn(async move {
                     tokio::time::sleep(REQUEST_TIMEOUT).await;
                     network.shared.fail_request(to, id, RequestError::Timeout);
                 });
             }
-            Fate::Lost(Cargo::Answer { .. }) => self.shared.tally.requests_dropped.one(),
-            Fate::Free(cargo) => return self.deliver(to, cargo),
+            FaultOutcome::Lost(Outbound::Answer { .. }) => self.shared.tally.requests_dropped.one(),
+            FaultOutcome::Unaffected(message) => return self.deliver(to, message),
         }
         false
     }
 
-    /// Delivers what lines hold, until they hold nothing.
+    /// Sends delayed messages as they become due, until none is left.
     async fn deliver_held(self) {
-        while let Some((to, cargo)) = self.shared.lines.next().await {
-            self.deliver(to, cargo);
+        while let Some((to, message)) = self.shared.lines.next().await {
+            self.deliver(to, message);
         }
     }
 
-    fn deliver(&self, to: NodeId, cargo: Cargo) -> bool {
-        match cargo {
-            Cargo::Frame(priority, frame) => return self.send_now(to, priority, frame),
-            Cargo::Request { id, bytes } => self.request_now(to, id, bytes),
-            Cargo::Answer { token, bytes } => {
+    fn deliver(&self, to: NodeId, message: Outbound) -> bool {
+        match message {
+            Outbound::Frame(priority, frame) => return self.send_now(to, priority, frame),
+            Outbound::Request { id, bytes } => self.request_now(to, id, bytes),
+            Outbound::Answer { token, bytes } => {
                 if self.commands.try_send(Command::Respond { token, bytes }).is_err() {
                     self.shared.tally.requests_dropped.one();
                 }
@@ -209,7 +209,7 @@ impl Network {
     }
 
     fn send_now(&self, to: NodeId, priority: Priority, frame: Arc<[u8]>) -> bool {
-        let queue = self.shared.peers.queue(to).filter(|_| !self.shared.cuts.stops_out(to));
+        let queue = self.shared.peers.queue(to).filter(|_| !self.shared.cuts.blocks_outbound(to));
         let Some(queue) = queue else {
             self.shared.tally.frames_dropped.one();
             return false;
@@ -219,8 +219,8 @@ impl Network {
         pushed.queued
     }
 
-    /// Gossips `bytes`, at most [`crate::MAX_GOSSIP_BYTES`] less 8,448 bytes that receivers need for framing. What was
-    /// gossiped in the last ten seconds is not said again.
+    /// Gossips `bytes`. The size limit is [`crate::MAX_GOSSIP_BYTES`] minus 8,448 bytes that receivers need for
+    /// framing. A duplicate of a message seen in the last ten seconds is not sent.
     pub fn publish(&self, topic: Topic, bytes: Vec<u8>) {
         if bytes.len() > MAX_PAYLOAD_BYTES_SENT
             || self.commands.try_send(Command::Publish { topic, bytes }).is_err()
@@ -229,7 +229,7 @@ impl Network {
         }
     }
 
-    /// Passes on a gossip message that was judged to be right. A few seconds after it came it is too late for that.
+    /// Forwards a gossip message that the node has validated. Has no effect more than a few seconds after its arrival.
     pub fn pass_on(&self, token: GossipToken) {
         if self.commands.try_send(Command::PassOn(token)).is_err() {
             self.shared.tally.gossip_dropped.one();
@@ -241,17 +241,17 @@ impl Network {
         self.shared.tally.gossip_dropped.one();
     }
 
-    /// Asks a connected peer, with at most [`MAX_REQUEST_BYTES`]. One [`NetworkEvent::Response`] with `id` follows,
-    /// whatever happens.
+    /// Sends a request of at most [`MAX_REQUEST_BYTES`] to a connected peer. Exactly one [`NetworkEvent::Response`]
+    /// with `id` follows, even on failure.
     pub fn request(&self, to: NodeId, id: u64, bytes: Vec<u8>) {
-        match self.shared.lines.enter(to, Cargo::Request { id, bytes }) {
-            Fate::Free(cargo) => self.deliver(to, cargo),
-            fate => self.follow(to, fate),
+        match self.shared.lines.apply(to, Outbound::Request { id, bytes }) {
+            FaultOutcome::Unaffected(message) => self.deliver(to, message),
+            outcome => self.on_fault_outcome(to, outcome),
         };
     }
 
     fn request_now(&self, to: NodeId, id: u64, bytes: Vec<u8>) {
-        if self.shared.cuts.stops_out(to) {
+        if self.shared.cuts.blocks_outbound(to) {
             return self.shared.fail_request(to, id, RequestError::NotConnected);
         }
         let fits = bytes.len() <= MAX_REQUEST_BYTES;
@@ -260,15 +260,15 @@ impl Network {
         }
     }
 
-    /// Answers a request with at most [`MAX_RESPONSE_BYTES`]. A larger answer is a refusal.
+    /// Sends a response of at most [`MAX_RESPONSE_BYTES`]. A larger response is dropped, which fails the request.
     pub fn respond(&self, token: ResponseToken, bytes: Vec<u8>) {
         if bytes.len() > MAX_RESPONSE_BYTES {
             return self.shared.tally.requests_dropped.one();
         }
         let to = token.to;
-        match self.shared.lines.enter(to, Cargo::Answer { token, bytes }) {
-            Fate::Free(cargo) => self.deliver(to, cargo),
-            fate => self.follow(to, fate),
+        match self.shared.lines.apply(to, Outbound::Answer { token, bytes }) {
+            FaultOutcome::Unaffected(message) => self.deliver(to, message),
+            outcome => self.on_fault_outcome(to, outcome),
         };
     }
 
@@ -287,15 +287,15 @@ impl Network {
         self.shared.handshakes.list()
     }
 
-    /// Counts a fault against a peer. Enough of them close its connections and refuse it for a time.
+    /// Adds penalty points to a peer's score. At a threshold, the peer is disconnected and temporarily banned.
     pub fn report(&self, node: NodeId, fault: Misbehaviour) {
         self.command(Command::Report { node, fault });
     }
 
-    /// Connects to a peer, and stays connected. A known one gets the new address.
+    /// Connects to a peer and stays connected. Updates the address if the peer is already known.
     ///
     /// # Errors
-    /// [`NetworkError::NoKey`] if its id is no key.
+    /// [`NetworkError::NoKey`] if the peer's id is not an ed25519 public key.
     pub fn add_peer(&self, peer: PeerAddress) -> Result<(), NetworkError> {
         peer_of(peer.node).ok_or(NetworkError::NoKey(peer.node))?;
         self.command(Command::AddPeer(peer));
@@ -307,11 +307,11 @@ impl Network {
         self.command(Command::RemovePeer(node));
     }
 
-    /// Changes who the validators are and who may connect (see [`NetworkConfig`]), as an epoch begins. Connections
-    /// that are admitted no more are closed.
+    /// Replaces [`NetworkConfig::validators`] and [`NetworkConfig::allowed`], such as at the start of an epoch. Peers
+    /// that are no longer admitted are disconnected.
     ///
     /// # Errors
-    /// [`NetworkError::NoKey`] if an id is no key; nothing changes then.
+    /// [`NetworkError::NoKey`] if an id is not an ed25519 public key. Nothing changes in that case.
     pub fn set_members(&self, validators: &[NodeId], allowed: Option<&[NodeId]>) -> Result<(), NetworkError> {
         self.set_members_with_sources(validators, allowed, &[])
     }
@@ -335,31 +335,30 @@ impl Network {
         Ok(())
     }
 
-    /// Changes [`NetworkConfig::groups`] and [`NetworkConfig::member_of`]. A group that was listed before stays subscribed.
+    /// Adds to [`NetworkConfig::groups`], and replaces [`NetworkConfig::member_of`]. Earlier groups stay subscribed.
     pub fn set_groups(&self, groups: Vec<GroupId>, member_of: Vec<GroupId>) {
         self.command(Command::SetGroups { groups, member_of });
     }
 
-    /// The nodes of other chains that were met lately, and not again with the right one: at most 64.
+    /// Up to 64 peers that recently identified themselves with another chain, and not with this chain since.
     pub fn other_chains(&self) -> Vec<OtherChain> {
         self.shared.others.list(std::time::Instant::now())
     }
 
-    /// Lets nothing pass between this node and these peers from now on, and everything between it and all others: what
-    /// a partition does. Replaces the cuts made before.
+    /// Injects a partition that blocks traffic with these peers. Replaces all earlier cuts.
     pub fn set_cuts(&self, cuts: BTreeMap<NodeId, Cut>) {
-        let apart = |(node, cut): (&NodeId, &Cut)| (*cut == Cut::Both).then_some(*node);
-        let apart = cuts.iter().filter_map(apart).collect();
+        let partitioned = |(node, cut): (&NodeId, &Cut)| (*cut == Cut::Both).then_some(*node);
+        let partitioned = cuts.iter().filter_map(partitioned).collect();
         self.shared.cuts.set(cuts);
-        self.command(Command::Part(apart));
+        self.command(Command::Partition(partitioned));
     }
 
-    /// Makes the lines to these peers bad from now on, and all others good. Replaces the lines made before.
+    /// Injects faults into the links to these peers. Replaces all earlier link faults.
     pub fn set_lines(&self, lines: BTreeMap<NodeId, Line>) {
         self.shared.lines.set(lines);
     }
 
-    /// Where it listens: the configured address, with the port that port 0 became.
+    /// The configured listen address, with port 0 resolved to the bound port.
     pub fn listen_address(&self) -> SocketAddr {
         self.shared.listen
     }
@@ -369,15 +368,15 @@ impl Network {
         self.shared.me
     }
 
-    /// The totals since the start.
+    /// The traffic and connection totals since startup.
     pub fn counters(&self) -> Counters {
         self.shared.tally.read()
     }
 
-    /// Closes every connection and the port. Returns when both are free; the receiver then ends.
+    /// Closes all connections and the listener, and waits for that to finish. The event receiver then closes.
     pub async fn shutdown(self) {
         let (done, ended) = oneshot::channel();
-        // A failure of either means that the network has ended already.
+        // An error on either channel means that the network has already stopped.
         if self.commands.send(Command::Shutdown(done)).await.is_ok() {
             ended.await.ok();
         }
@@ -395,8 +394,8 @@ impl Shared {
         self.next_members.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Tells the node something it must not miss.
-    pub(crate) fn tell(&self, event: NetworkEvent) {
+    /// Queues a connection or response event, using the reserved capacity because the node must not miss it.
+    pub(crate) fn emit(&self, event: NetworkEvent) {
         if self.events.push_reserved(event).is_err() {
             self.tally.events_lost.one();
         }
@@ -404,6 +403,6 @@ impl Shared {
 
     pub(crate) fn fail_request(&self, from: NodeId, id: u64, error: RequestError) {
         self.tally.requests_failed.one();
-        self.tell(NetworkEvent::Response { from, id, result: Err(error) });
+        self.emit(NetworkEvent::Response { from, id, result: Err(error) });
     }
 }

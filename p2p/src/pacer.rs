@@ -9,11 +9,12 @@ use std::task::Context;
 use std::time::Duration;
 use tokio::time::{Sleep, sleep};
 
-/// The messages of one peer that may wait. Kademlia serves 32 streams in each direction, and reads a stream's next lookup
-/// only after answering the last, so an honest peer stays below this.
+/// Maximum number of queued messages per peer. Kademlia serves 32 streams in each direction, and reads a stream's next
+/// lookup only after answering the last, so an honest peer stays below this.
 const MAX_WAITING: usize = 64;
 
-/// Releases one message per peer and interval. There is no initial burst, so reconnecting with a fresh key gains nothing.
+/// Releases one message per peer and interval. There is no initial burst, so reconnecting with a fresh key gains
+/// nothing.
 pub(crate) struct Pacer<T> {
     interval: Duration,
     waiting: BTreeMap<PeerId, VecDeque<(ConnectionId, T)>>,
@@ -40,7 +41,7 @@ impl<T> Pacer<T> {
         }
     }
 
-    /// Returns the messages that are due, and wakes the task when more are.
+    /// Returns the messages that are due, and schedules a wake-up if any remain queued.
     pub(crate) fn poll_due(&mut self, cx: &mut Context<'_>) -> Vec<(PeerId, ConnectionId, T)> {
         let (mut due, interval) = (Vec::new(), self.interval);
         while !self.waiting.is_empty()

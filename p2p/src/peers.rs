@@ -1,4 +1,4 @@
-//! The connected peers, as the handle and the swarm both see them.
+//! The table of connected peers, shared between the handles and the swarm task.
 
 use crate::PeerInfo;
 use crate::stream::SendQueue;
@@ -22,11 +22,11 @@ pub(crate) struct Peer {
     pub(crate) protocol: Option<u32>,
     pub(crate) since: SystemTime,
     pub(crate) detector: Detector,
-    /// What waits for it, if it is a link partner.
+    /// The queue of outbound frames, if both this node and the peer are validators.
     pub(crate) queue: Option<Arc<SendQueue>>,
 }
 
-/// All of them. Locked for an instant at a time.
+/// The connected peers. The lock is only ever held briefly.
 #[derive(Default, Debug)]
 pub(crate) struct PeerTable(RwLock<BTreeMap<NodeId, Peer>>);
 
@@ -39,7 +39,7 @@ impl PeerTable {
         self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&node);
     }
 
-    /// Changes a peer, if it is connected.
+    /// Updates a peer's entry, if the peer is connected.
     pub(crate) fn change(&self, node: NodeId, change: impl FnOnce(&mut Peer)) {
         if let Some(peer) = self.0.write().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
             change(peer);

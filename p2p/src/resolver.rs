@@ -9,12 +9,12 @@ use std::time::Duration;
 
 /// How long the lookup of a host name may take.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The most addresses of one name that are dialed. libp2p tries eight at a time.
+/// Maximum number of addresses dialed per host name. libp2p tries eight at a time.
 const MAX_ADDRESSES: usize = 64;
 
 type Lookup = dyn Fn(String, u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync;
 
-/// A way to look names up.
+/// A host name resolver, which tests can replace.
 #[derive(Clone)]
 pub(crate) struct Resolver(Arc<Lookup>);
 

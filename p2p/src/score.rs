@@ -1,31 +1,30 @@
-//! Who has misbehaved how much lately, and how many bytes a peer may have delivered.
+//! Peer scoring: decaying penalty points for misbehaviour, and a rate limit on inbound bytes.
 
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 use witan_types::NodeId;
 
-/// The points at which a peer is disconnected and refused for a time: two forgeries or five malformed messages, with
-/// some seconds between them.
+/// The score at which a peer is disconnected and temporarily banned. Two forgeries or five malformed messages within
+/// ten seconds reach it.
 pub(crate) const BAN_POINTS: f64 = 90.0;
-/// How fast points fade.
-const POINTS_FORGIVEN_A_SECOND: f64 = 1.0;
-/// The most nodes with points at a time. One more forgets whoever has the fewest.
+const POINTS_DECAY_PER_SECOND: f64 = 1.0;
+/// Maximum number of scored nodes. At the limit, a new node evicts the node with the fewest points.
 const MAX_SCORED: usize = 4096;
 
-/// What a peer did wrong.
+/// A kind of peer misbehaviour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Misbehaviour {
     /// Bytes that don't decode, or decode to something its sender should know is invalid.
     Malformed,
     /// A signature, seal or proof that doesn't verify.
     Forged,
-    /// A claimed size over its bound.
+    /// A declared message size above the limit.
     Oversized,
-    /// A validator's stream without being one.
+    /// Traffic reserved for validators, from a non-validator.
     Unauthorized,
-    /// More than it may send.
+    /// Traffic above the peer's rate limit.
     Flooding,
-    /// An answer that is of no use, or none where one was due.
+    /// A useless or missing response.
     Useless,
     /// A node of another chain.
     WrongChain,
@@ -43,7 +42,7 @@ impl Misbehaviour {
     }
 }
 
-/// Points of nodes, fading with time.
+/// The penalty points of each node, which decay over time.
 #[derive(Default, Debug)]
 pub(crate) struct Scores {
     nodes: BTreeMap<NodeId, Score>,
@@ -57,13 +56,13 @@ struct Score {
 
 impl Score {
     fn now(&self, now: Instant) -> f64 {
-        let faded = now.saturating_duration_since(self.at).as_secs_f64() * POINTS_FORGIVEN_A_SECOND;
+        let faded = now.saturating_duration_since(self.at).as_secs_f64() * POINTS_DECAY_PER_SECOND;
         (self.points - faded).max(0.0)
     }
 }
 
 impl Scores {
-    /// Counts a fault. `true` if the node is to be refused now; its points start from zero then.
+    /// Adds the points for a fault. Returns `true` if the node must now be banned, and then resets its score.
     pub(crate) fn report(&mut self, node: NodeId, fault: Misbehaviour, now: Instant) -> bool {
         let points = self.nodes.get(&node).map_or(0.0, |score| score.now(now)) + fault.points();
         if points >= BAN_POINTS {
@@ -71,13 +70,13 @@ impl Scores {
             return true;
         }
         if self.nodes.len() >= MAX_SCORED && !self.nodes.contains_key(&node) {
-            self.forget_least(now);
+            self.evict_lowest(now);
         }
         self.nodes.insert(node, Score { points, at: now });
         false
     }
 
-    fn forget_least(&mut self, now: Instant) {
+    fn evict_lowest(&mut self, now: Instant) {
         let least = self.nodes.iter().min_by(|left, right| left.1.now(now).total_cmp(&right.1.now(now)));
         if let Some(node) = least.map(|(node, _)| *node) {
             self.nodes.remove(&node);
@@ -85,7 +84,7 @@ impl Scores {
     }
 }
 
-/// A token bucket: so many bytes a second, and twice that at once.
+/// A token bucket that refills at `rate` bytes per second, and allows bursts of twice that many bytes.
 #[derive(Debug)]
 pub(crate) struct Allowance {
     bytes: f64,
@@ -99,7 +98,7 @@ impl Allowance {
         Allowance { bytes: 2.0 * rate, rate, at: now }
     }
 
-    /// Takes `bytes`, if they are there.
+    /// Consumes `bytes` tokens. Returns `false`, and consumes nothing, if too few are available.
     pub(crate) fn take(&mut self, bytes: usize, now: Instant) -> bool {
         let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
         self.at = now;

@@ -1,5 +1,5 @@
-//! A validator link: the bounded queues of what waits for a peer, the task that writes them to its stream, and the
-//! task that reads the peer's stream.
+//! A validator link: the bounded send queues for a peer, the task that writes them to the outbound stream, and the task
+//! that reads the inbound stream.
 
 use crate::codec::{LENGTH_BYTES, MAX_FRAME_BYTES, length_prefix, read_message};
 use crate::counters::Tally;
@@ -14,21 +14,21 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use witan_types::NodeId;
 
-/// Frames are gathered into one write up to about this many bytes: flushing each alone costs ten times as much, and a
-/// vote that arrives meanwhile waits behind no more than this.
+/// Frames are coalesced into writes of about this many bytes, since flushing each frame costs ten times as much. The
+/// limit bounds the data that a newly queued vote waits behind.
 const WRITE_BYTES: usize = 64 << 10;
-/// A frame of at least this many bytes is written from where it lies instead of being copied.
+/// A frame of at least this many bytes is written directly instead of being copied into the write buffer.
 const DIRECT_BYTES: usize = 16 << 10;
 /// The buffer of a link's reader, in bytes.
 const READ_BYTES: usize = 64 << 10;
 
-/// From one link no more bytes than this, or one frame, are on their way through the node: who sends what is right but dear to judge keeps itself
-/// waiting, and nobody else.
-const ROOM_BYTES: usize = 256 << 10;
-/// What a frame takes of that at least, however short it is.
-const LEAST_ROOM_BYTES: usize = 1 << 10;
+/// Limit on the bytes from one link that the node has yet to process; a larger frame is admitted alone. This is
+/// backpressure: a peer whose messages are slow to verify delays only itself.
+const MAX_UNPROCESSED_BYTES: usize = 256 << 10;
+/// The minimum that a frame counts towards [`MAX_UNPROCESSED_BYTES`], however short the frame is.
+const MIN_PERMIT_BYTES: usize = 1 << 10;
 
-/// What a frame takes of its link's room until this is dropped.
+/// A backpressure permit. Until it is dropped, its frame counts towards the link's limit on unprocessed bytes.
 #[derive(Debug, Default)]
 pub struct LinkRoom(Option<(OwnedSemaphorePermit, Instant)>);
 
@@ -39,14 +39,14 @@ impl LinkRoom {
     }
 
     async fn take(room: &Arc<Semaphore>, bytes: usize) -> LinkRoom {
-        let taken = u32::try_from(bytes.clamp(LEAST_ROOM_BYTES, ROOM_BYTES)).unwrap_or(u32::MAX);
+        let taken = u32::try_from(bytes.clamp(MIN_PERMIT_BYTES, MAX_UNPROCESSED_BYTES)).unwrap_or(u32::MAX);
         let read = Instant::now();
-        // Nobody closes the semaphore.
+        // Acquiring cannot fail, because the semaphore is never closed.
         LinkRoom(Arc::clone(room).acquire_many_owned(taken).await.ok().map(|permit| (permit, read)))
     }
 }
 
-/// What waits to be written to one peer.
+/// The outbound frames for one peer, in one lane per priority.
 #[derive(Debug)]
 pub(crate) struct SendQueue {
     lanes: Mutex<Lanes>,
@@ -68,12 +68,12 @@ struct Lane {
     bytes: usize,
 }
 
-/// What became of a frame.
+/// The result of [`SendQueue::push`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Pushed {
-    /// Whether it waits now.
+    /// Whether the new frame was queued.
     pub(crate) queued: bool,
-    /// How many frames were given up, it or older ones.
+    /// The number of frames dropped: either the new frame or the older frames that it evicted.
     pub(crate) dropped: usize,
 }
 
@@ -87,7 +87,7 @@ impl SendQueue {
         }
     }
 
-    /// Queues a frame. A full lane of batches or sync loses its oldest, a full lane of votes refuses the new one.
+    /// Queues a frame. A full batch or sync lane evicts its oldest frames; a full vote lane refuses the new frame.
     pub(crate) fn push(&self, priority: Priority, frame: Arc<[u8]>) -> Pushed {
         if frame.len() > MAX_FRAME_BYTES || frame.len() > self.byte_bound || self.frame_bound == 0 {
             return Pushed { queued: false, dropped: 1 };
@@ -111,7 +111,7 @@ impl SendQueue {
         Pushed { queued: true, dropped }
     }
 
-    /// The next frames to write, most urgent first: as many as fit in [`WRITE_BYTES`], at least one.
+    /// Waits for frames, and takes them in priority order until they reach [`WRITE_BYTES`] or the queue is empty.
     async fn next(&self) -> Vec<Arc<[u8]>> {
         loop {
             let frames = self.take();
@@ -134,7 +134,7 @@ impl SendQueue {
         frames
     }
 
-    /// Frames and bytes that wait.
+    /// The number of queued frames, and their total size in bytes.
     pub(crate) fn waiting(&self) -> (usize, usize) {
         let lanes = self.lock();
         let lanes = [&lanes.vote, &lanes.batch, &lanes.sync];
@@ -168,7 +168,7 @@ impl Lane {
     }
 }
 
-/// Writes what the queue gives until the stream breaks, flushing whenever the queue is empty.
+/// Writes queued frames until the stream fails, flushing whenever the queue is empty.
 pub(crate) async fn write_frames<T>(queue: Arc<SendQueue>, mut stream: T, tally: &Tally) -> io::Error
 where
     T: AsyncWrite + Unpin + Send,
@@ -208,13 +208,14 @@ where
     stream.write_all(buffer).await
 }
 
-/// Gives the node every frame of the stream until it ends or breaks a rule. Waits while the node is behind, or with what came from here.
+/// Delivers frames to the node until the stream ends or a frame is oversized. Pauses while the event queue is full or
+/// this link has reached [`MAX_UNPROCESSED_BYTES`].
 pub(crate) async fn read_frames<T>(from: NodeId, stream: T, events: &EventQueue, tally: &Tally) -> io::Error
 where
     T: AsyncRead + Unpin + Send,
 {
     let mut stream = BufReader::with_capacity(READ_BYTES, stream);
-    let link = Arc::new(Semaphore::new(ROOM_BYTES));
+    let link = Arc::new(Semaphore::new(MAX_UNPROCESSED_BYTES));
     loop {
         let bytes = match read_message(&mut stream, MAX_FRAME_BYTES).await {
             Ok(bytes) => bytes,

@@ -15,7 +15,7 @@ const MIN_DEVIATION: f64 = 0.25;
 #[derive(Debug)]
 pub(crate) struct Detector {
     last: Instant,
-    /// In seconds, oldest first. Never empty.
+    /// The recent intervals between heartbeats, in seconds, oldest first. Never empty.
     intervals: VecDeque<f64>,
 }
 

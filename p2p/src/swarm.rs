@@ -1,4 +1,4 @@
-//! The task that drives libp2p: it dials, admits, keeps links open, and turns what happens into events.
+//! The task that drives libp2p: it dials and admits peers, keeps validator links open, and emits network events.
 
 mod connections;
 mod discovering;
@@ -28,12 +28,12 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use witan_types::{ChainId, NodeId};
 
-/// Notices from tasks that may wait for the swarm. A task with one more waits itself.
+/// Capacity of the channel from helper tasks to the swarm task. Senders wait while it is full.
 const MAX_NOTICES: usize = 256;
 /// The longest the task sleeps when nothing is due.
 const IDLE_SLEEP: Duration = Duration::from_secs(60);
 
-/// What the handle asks for.
+/// A command from a `Network` handle to the swarm task.
 #[derive(Debug)]
 pub(crate) enum Command {
     Publish {
@@ -56,23 +56,23 @@ pub(crate) enum Command {
     },
     AddPeer(PeerAddress),
     RemovePeer(NodeId),
-    /// Makes the task apply new members, as every command does.
+    /// Only wakes the task, which applies any pending membership update before handling a command.
     Wake,
     SetGroups {
         groups: Vec<witan_types::GroupId>,
         member_of: Vec<witan_types::GroupId>,
     },
-    /// Keeps these nodes apart from this one, and no others.
-    Part(BTreeSet<NodeId>),
+    /// Replaces the set of nodes blocked by an injected partition.
+    Partition(BTreeSet<NodeId>),
     Shutdown(oneshot::Sender<()>),
 }
 
-/// What the task's own helpers tell it.
+/// A message from a reader, writer or resolver task to the swarm task.
 #[derive(Debug)]
 enum Notice {
     /// The writer on this connection has ended.
     WriterEnded(NodeId, ConnectionId),
-    /// A peer broke a rule on its link.
+    /// A peer violated the protocol on its validator link.
     Misbehaved(NodeId, Misbehaviour),
     /// A host name was looked up.
     Resolved(NodeId, Vec<SocketAddr>),
@@ -81,18 +81,18 @@ enum Notice {
 /// A connected peer.
 struct Peer {
     id: PeerId,
-    /// Its connections, oldest first. Never empty.
+    /// The open connections, oldest first. Never empty.
     connections: VecDeque<Connection>,
     link: Link,
-    /// The readers of its link's streams, oldest first.
+    /// The tasks that read the peer's link streams, oldest first.
     readers: VecDeque<AbortHandle>,
-    /// The bytes it may still deliver.
+    /// The rate limit on the peer's gossip and requests.
     allowance: Allowance,
-    /// When it is refused, once it has said that it is of another chain.
-    sent_away: Option<Instant>,
-    /// Whether the end of its connection would be a refusal: this node dialed, and the peer has not identified itself.
-    may_refuse: bool,
-    /// Whether it has sent an identify message that could not be read.
+    /// When to ban the peer, if it has identified itself with another chain.
+    ban_at: Option<Instant>,
+    /// If `true`, a disconnect is reported as a refused handshake: this node dialed, and awaits the peer's identify.
+    close_means_refusal: bool,
+    /// Whether the peer has sent an identify message that could not be decoded.
     is_unreadable: bool,
 }
 
@@ -103,7 +103,7 @@ struct Connection {
     inbound: bool,
 }
 
-/// The task's state.
+/// The state of the swarm task.
 pub(crate) struct Driver {
     swarm: Swarm<Behaviour>,
     shared: Arc<Shared>,
@@ -112,9 +112,9 @@ pub(crate) struct Driver {
     ping_interval: Duration,
     members: Members,
     topics: BTreeMap<TopicHash, Topic>,
-    /// The topics that bring this node no news, and whether it takes part in them all the same.
+    /// The sealed-header topics of the groups in which this node is a member. Subscribed only while `forwards_headers`.
     own_headers: Vec<Topic>,
-    passes_headers_on: bool,
+    forwards_headers: bool,
     dialer: Dialer,
     resolver: Resolver,
     discovery: Option<Discovery>,
@@ -123,7 +123,7 @@ pub(crate) struct Driver {
     scores: Scores,
     peers: BTreeMap<NodeId, Peer>,
     requests: HashMap<OutboundRequestId, (NodeId, u64)>,
-    /// The bytes of each answer that is on its way to a node that is no validator.
+    /// The size in bytes of each response in flight to a non-validator.
     answers: HashMap<InboundRequestId, usize>,
     notices: mpsc::Sender<Notice>,
     notice_inbox: mpsc::Receiver<Notice>,
@@ -154,7 +154,7 @@ impl Driver {
             members,
             topics,
             own_headers,
-            passes_headers_on: false,
+            forwards_headers: false,
             dialer,
             resolver,
             discovery,
@@ -168,11 +168,11 @@ impl Driver {
         }
     }
 
-    /// Runs until it is shut down or every handle is gone.
+    /// Runs until a shutdown command arrives or every handle is dropped.
     pub(crate) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         self.discover_members();
         let done = loop {
-            self.act_on_time();
+            self.run_timers();
             let due = self.next_due();
             tokio::select! {
                 event = self.swarm.select_next_some() => self.on_swarm_event(event),
@@ -186,7 +186,7 @@ impl Driver {
             }
         };
         self.end();
-        // Nobody waits for the end if the caller of shutdown was dropped.
+        // The send fails only if the `shutdown` future was dropped.
         done.and_then(|done| done.send(()).ok());
     }
 
@@ -199,21 +199,21 @@ impl Driver {
         self.shared.events.close();
     }
 
-    fn act_on_time(&mut self) {
+    fn run_timers(&mut self) {
         let now = Instant::now();
         for address in self.dialer.due(now) {
             self.dial(address);
         }
         self.look_up_validators(now);
         self.reopen_links(now);
-        self.send_away(now);
+        self.ban_wrong_chain_peers(now);
     }
 
     fn next_due(&self) -> Instant {
         let links = self.peers.values().filter_map(|peer| peer.link.due()).min();
-        let astray = self.peers.values().filter_map(|peer| peer.sent_away).min();
+        let bans = self.peers.values().filter_map(|peer| peer.ban_at).min();
         let idle = Instant::now() + IDLE_SLEEP;
-        [self.dialer.next(), self.discovery.as_ref().map(Discovery::next_due), links, astray]
+        [self.dialer.next(), self.discovery.as_ref().map(Discovery::next_due), links, bans]
             .into_iter()
             .flatten()
             .min()
@@ -240,7 +240,7 @@ impl Driver {
                 self.disconnect(node);
             }
             Command::SetGroups { groups, member_of } => self.set_groups(&groups, &member_of),
-            Command::Part(nodes) => self.part(&nodes),
+            Command::Partition(nodes) => self.partition(&nodes),
         }
     }
 

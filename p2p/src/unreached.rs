@@ -11,7 +11,8 @@ use witan_types::NodeId;
 pub struct Unreached {
     /// The address that was dialed.
     pub address: PeerAddress,
-    /// Whether a dial has failed although other peers relay a record that it has signed in the last seconds.
+    /// Whether the peer seems to be running despite a failed dial: others relay an address record that it signed within
+    /// the last few seconds.
     pub is_running: bool,
 }
 

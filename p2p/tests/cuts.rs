@@ -1,4 +1,4 @@
-//! Stories of peers that are kept apart or fall silent, and of nodes of other chains.
+//! Injected partitions, silent peers, and nodes of other chains.
 
 use crate::harness::{Node, config, id, validators, within};
 use futures::StreamExt as _;
@@ -24,12 +24,12 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn peers_that_are_kept_apart_lose_their_connection_and_get_it_back() {
+async fn partitioned_peers_disconnect_and_reconnect_after_healing() {
     let mut nodes = validators(2).await;
     nodes[0].network.set_cuts([(id(2), Cut::Both)].into());
     nodes[0].disconnected(id(2)).await;
     nodes[1].disconnected(id(1)).await;
-    // The second one dials on and on, and is refused.
+    // The second node keeps dialing, and is refused.
     let refused =
         nodes[1].network.counters().connections_opened + nodes[1].network.counters().connections_refused;
     until("another attempt", || {
@@ -49,7 +49,7 @@ async fn peers_that_are_kept_apart_lose_their_connection_and_get_it_back() {
 }
 
 #[tokio::test]
-async fn a_cut_in_one_direction_stops_that_one_alone() {
+async fn a_one_way_cut_blocks_only_that_direction() {
     let mut nodes = validators(2).await;
     nodes[0].network.set_cuts([(id(2), Cut::In)].into());
     assert!(nodes[1].send(&nodes[0], Priority::Vote, "lost"));
@@ -66,23 +66,23 @@ async fn a_cut_in_one_direction_stops_that_one_alone() {
     assert_eq!(nodes[0].frame(id(2)).await, "heard too", "what came during the cut is gone");
 }
 
-/// A way to a node on which everything stands still while `flows` is false, and nobody is told.
-async fn way_to(node: SocketAddr, flows: &watch::Receiver<bool>) -> SocketAddr {
-    let entrance = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, flows) = (entrance.local_addr().unwrap(), flows.clone());
+/// Starts a TCP proxy to `node` that silently stalls all traffic while `flows` is false. Returns the proxy's address.
+async fn stalling_proxy(node: SocketAddr, flows: &watch::Receiver<bool>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, flows) = (listener.local_addr().unwrap(), flows.clone());
     tokio::spawn(async move {
-        while let Ok((near, _)) = entrance.accept().await {
+        while let Ok((near, _)) = listener.accept().await {
             let (from_near, to_near) = near.into_split();
             let (from_far, to_far) = TcpStream::connect(node).await.unwrap().into_split();
-            tokio::spawn(carry(from_near, to_far, flows.clone()));
-            tokio::spawn(carry(from_far, to_near, flows.clone()));
+            tokio::spawn(copy_bytes(from_near, to_far, flows.clone()));
+            tokio::spawn(copy_bytes(from_far, to_near, flows.clone()));
         }
     });
     address
 }
 
-/// Carries bytes until either end has closed.
-async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut flows: watch::Receiver<bool>) {
+/// Copies bytes until either end has closed.
+async fn copy_bytes(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut flows: watch::Receiver<bool>) {
     let mut bytes = vec![0; 64 << 10];
     while let Ok(count @ 1..) = from.read(&mut bytes).await
         && flows.wait_for(|flows| *flows).await.is_ok()
@@ -94,8 +94,8 @@ async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut flows: watch
 async fn a_peer_that_falls_silent_is_disconnected_and_found_again() {
     let (flow, flows) = watch::channel(true);
     let mut answering = Node::start(config(1, &[1, 2]));
-    let way = PeerAddress::new(id(1), way_to(answering.socket(), &flows).await);
-    let mut asking = Node::start(NetworkConfig { peers: vec![way], ..config(2, &[1, 2]) });
+    let proxy = PeerAddress::new(id(1), stalling_proxy(answering.socket(), &flows).await);
+    let mut asking = Node::start(NetworkConfig { peers: vec![proxy], ..config(2, &[1, 2]) });
     asking.connected(id(1)).await;
     answering.connected(id(2)).await;
     let mut asked = Vec::new();
@@ -104,7 +104,7 @@ async fn a_peer_that_falls_silent_is_disconnected_and_found_again() {
         asked.push(answering.request().await.1);
     }
     flow.send(false).unwrap();
-    // One socket gets so full that not even the end of its connection can be written, the other stays empty.
+    // Fill the responder's send buffer, so that it cannot even write a close. The requester's buffer stays empty.
     for token in asked {
         answering.network.respond(token, vec![7; 1 << 20]);
     }
@@ -116,7 +116,7 @@ async fn a_peer_that_falls_silent_is_disconnected_and_found_again() {
 }
 
 #[tokio::test]
-async fn nodes_of_two_chains_know_each_other_as_that_until_one_changes() {
+async fn both_nodes_report_a_chain_mismatch_until_it_is_fixed() {
     let honest = Node::start(config(1, &[1, 2]));
     let peers = vec![honest.address()];
     let other = ChainId(Hash([8; 32]));
@@ -136,7 +136,7 @@ async fn nodes_of_two_chains_know_each_other_as_that_until_one_changes() {
 }
 
 #[tokio::test]
-async fn a_stranger_is_noted_once_however_often_it_says_that_it_is_one() {
+async fn repeated_identify_messages_from_another_chain_count_once() {
     let node = Node::start(config(1, &[1]));
     let mut stranger = SwarmBuilder::with_new_identity()
         .with_tokio()

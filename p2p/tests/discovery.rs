@@ -61,7 +61,7 @@ async fn the_address_book_replaces_a_dead_seed() {
 }
 
 #[tokio::test]
-async fn a_closed_network_tells_a_stranger_nothing() {
+async fn a_permissioned_network_reveals_no_addresses_to_an_unlisted_peer() {
     let closed = NetworkConfig { allowed: Some(ids(&VALIDATORS)), ..config(1, &VALIDATORS) };
     let seed = Node::discovering(closed, DiscoveryConfig::default());
     start(2, Some(&seed), DiscoveryConfig::default()).connected(seed.id).await;
@@ -74,7 +74,7 @@ async fn a_closed_network_tells_a_stranger_nothing() {
 }
 
 #[tokio::test]
-async fn a_wrong_advertised_address_is_told_from_a_stopped_validator() {
+async fn a_wrong_advertised_address_is_distinguished_from_a_stopped_validator() {
     // A bound socket that does not listen refuses connections, and keeps others off its port.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -116,7 +116,7 @@ async fn identify_lists_none_of_the_hosts_addresses() {
 }
 
 #[tokio::test]
-async fn a_strangers_lookups_are_all_answered_but_at_most_25_a_second() {
+async fn lookups_by_a_non_validator_are_all_answered_at_up_to_25_per_second() {
     let (node, me) = (start(1, None, DiscoveryConfig::default()), plain_key().to_peer_id());
     let settings = kad::Config::new(StreamProtocol::try_from_owned(name("kad")).unwrap());
     let mut peer =

@@ -1,4 +1,4 @@
-//! Stories of validators and the frames between them.
+//! Frames on the links between validators.
 
 use crate::harness::{Node, config, frame, id, ids, validators, within};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ async fn frames_flow_both_ways_when_two_nodes_dial_each_other_at_once() {
     }
 }
 
-/// Starts a node on a port that another is just leaving.
+/// Starts a node once the previous node has released the port.
 async fn restart(config: NetworkConfig) -> Node {
     within("the port", async {
         while std::net::TcpListener::bind(config.listen).is_err() {
@@ -95,7 +95,7 @@ async fn a_restarted_validator_is_reconnected_and_frames_flow_again() {
         node.disconnected(stopped.id).await;
         assert!(!node.send(&stopped, Priority::Vote, "to nobody"));
     }
-    // It knows nobody's address: the others, which dialed it at first, dial it again.
+    // The restarted node has no configured peers, so the others must redial it.
     let mut again = Node::start(NetworkConfig { listen, ..config(1, &[1, 2, 3]) });
     for node in &mut nodes {
         node.connected(again.id).await;
@@ -108,15 +108,15 @@ async fn a_restarted_validator_is_reconnected_and_frames_flow_again() {
 }
 
 #[tokio::test]
-async fn frames_to_and_from_a_stranger_are_refused() {
+async fn frames_to_and_from_a_non_validator_are_refused() {
     let mut nodes = validators(1).await;
-    // The stranger takes itself and the validator for validators; the validator knows better.
+    // Node 5 lists itself as a validator, but node 1 does not list it.
     let mut stranger = Node::start(NetworkConfig { peers: vec![nodes[0].address()], ..config(5, &[1, 5]) });
     stranger.connected(id(1)).await;
     nodes[0].connected(id(5)).await;
     assert!(stranger.send(&nodes[0], Priority::Vote, "let me vote"));
     assert!(!nodes[0].send(&stranger, Priority::Vote, "no link with you"));
-    // Requests do pass, so by the time the answer is here, so would the frame be.
+    // Requests are allowed, and their round trips give the frame time to arrive if it were accepted.
     for round in 0..3 {
         stranger.network.request(id(1), round, b"still here?".to_vec());
         let (_, token, _) = nodes[0].request().await;
@@ -154,13 +154,13 @@ async fn a_node_that_becomes_a_validator_gets_its_links_and_loses_them_again() {
 }
 
 #[tokio::test]
-async fn a_node_that_reads_nothing_holds_its_peer_back_within_bounds() {
+async fn a_stalled_reader_makes_the_sender_drop_its_oldest_batches() {
     let limits = Limits { queued_frames: 50, ..Limits::default() };
     let mut reader = Node::start(config(1, &[1, 2]));
     let mut writer =
         Node::start(NetworkConfig { peers: vec![reader.address()], limits, ..config(2, &[1, 2]) });
     writer.connected(reader.id).await;
-    // Far more than what every buffer on the way holds: the oldest are given up, the newest survive.
+    // Send more than all buffers on the path can hold: the oldest frames are dropped, and the newest arrive.
     let mut last = 0_u64;
     within("the queue to overflow", async {
         while writer.network.counters().frames_dropped == 0 {

@@ -13,9 +13,9 @@ use witan_types::sha256;
 const TOPIC: Topic = Topic::Transactions(GROUP);
 /// More ids than fit in a control message of 16 KiB.
 const MANY: u32 = 700;
-/// Messages that are published before their arrival is awaited; few enough for every queue.
+/// The number of messages published before waiting for their arrival. Small enough to fit in every queue.
 const STEP: u32 = 100;
-/// Spans the gossipsub heartbeats that advertise the first messages: three, a second apart, from 5 s after the start.
+/// Covers the three gossipsub heartbeats that advertise the first messages, at 5, 6 and 7 s after startup.
 const HEARTBEATS: Duration = Duration::from_millis(7_200);
 /// The largest payload that a node sends.
 const LARGEST_SENT: usize = MAX_GOSSIP_BYTES - 8_448;
@@ -47,7 +47,7 @@ async fn probe(from: &Node, round: &mut u64, heard: impl Future) {
     }
 }
 
-/// A mesh has at most 12 peers, so among 14 nodes the publisher always advertises its ids to somebody.
+/// A mesh has at most 12 peers, so among 14 nodes the publisher always sends IHAVE to a peer outside its mesh.
 #[tokio::test]
 async fn fourteen_nodes_still_hear_a_publisher_after_it_advertises_hundreds_of_messages() {
     let mut nodes = validators(14).await;
@@ -95,7 +95,7 @@ impl PlainPeer {
         let topic = IdentTopic::new(transactions_topic());
         gossip.subscribe(&topic).unwrap();
         let mut swarm = dialing(node, gossip);
-        let ((publish, mut to_publish), (tell, heard)) =
+        let ((publish, mut to_publish), (sender, heard)) =
             (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         tokio::spawn(async move {
             loop {
@@ -108,7 +108,7 @@ impl PlainPeer {
                         if let SwarmEvent::Behaviour(PingedEvent::Inner(event)) = event
                             && let gossipsub::Event::Message { message, .. } = event
                         {
-                            tell.send(message.data).ok();
+                            sender.send(message.data).ok();
                         }
                     }
                 }
@@ -195,7 +195,7 @@ async fn gossip_that_overflows_the_queue_of_one_peer_is_counted_as_dropped() {
     let node = Node::start(NetworkConfig { limits, ..config(1, &[1]) });
     let mut fast = Node::start(NetworkConfig { peers: vec![node.address()], ..config(2, &[1]) });
     probe(&node, &mut (1 << 32), fast.gossip()).await;
-    // A peer on a runtime of its own, which stops running once the peer has heard something.
+    // Run the slow peer on its own runtime, which stalls once the peer has received a gossip message.
     let stalled = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let peers = vec![node.address()];
     let starting = tokio::task::spawn_blocking(move || {

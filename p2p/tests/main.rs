@@ -1,6 +1,6 @@
-//! Real nodes of the network, on 127.0.0.1.
+//! Integration tests with real nodes on 127.0.0.1.
 //!
-//! One program for all of them: each would be compiled and linked with everything else.
+//! The tests share one binary, because separate binaries would each have to link all dependencies.
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,

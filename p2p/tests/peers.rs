@@ -1,4 +1,4 @@
-//! Stories of gossip, requests, admission, and peers that mean harm.
+//! Gossip, requests, admission control and malicious peers.
 
 use crate::harness::{GROUP, Node, config, id, ids, validators, within};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,7 +11,7 @@ use witan_p2p::{
 };
 use witan_types::{ChainId, GroupId, Hash};
 
-/// Gossips on a topic, each time something new, until the other hears some of it: a mesh takes a moment to form.
+/// Publishes distinct messages on `topic` until `to` receives any of them, since a mesh takes a moment to form.
 pub async fn gossips_to(from: &Node, to: &mut Node, topic: Topic) {
     let mut round = 0_u32;
     let mut again = tokio::time::interval(Duration::from_millis(50));
@@ -32,7 +32,7 @@ pub async fn gossips_to(from: &Node, to: &mut Node, topic: Topic) {
 }
 
 #[tokio::test]
-async fn gossip_reaches_a_node_that_is_no_validator_and_comes_back_from_it() {
+async fn gossip_is_relayed_to_and_from_a_non_validator() {
     let mut nodes = validators(2).await;
     let (mut between, mut first) = (nodes.pop().unwrap(), nodes.pop().unwrap());
     let mut follower = Node::start(NetworkConfig { peers: vec![between.address()], ..config(5, &[1, 2]) });
@@ -42,13 +42,13 @@ async fn gossip_reaches_a_node_that_is_no_validator_and_comes_back_from_it() {
         gossips_to(&follower, &mut first, Topic::Transactions(GROUP)).await;
     };
     tokio::select! {
-        () = between.pass_gossip_on() => panic!("the network has ended"),
+        () = between.forward_gossip() => panic!("the network has ended"),
         () = there_and_back => {}
     }
 }
 
 #[tokio::test]
-async fn members_gossip_sealed_headers_among_themselves_only_to_pass_them_on() {
+async fn a_member_subscribes_to_sealed_headers_only_while_a_follower_is_connected() {
     let numbers = [1, 2, 3];
     let member = |number, peers| {
         Node::start(NetworkConfig { peers, member_of: vec![GROUP], ..config(number, &numbers) })
@@ -60,25 +60,25 @@ async fn members_gossip_sealed_headers_among_themselves_only_to_pass_them_on() {
     third.connected(id(2)).await;
     gossips_to(&first, &mut second, Topic::Transactions(GROUP)).await;
     gossips_to(&first, &mut third, Topic::Transactions(GROUP)).await;
-    assert!(!hears_a_header(&first, &mut second).await);
+    assert!(!receives_header(&first, &mut second).await);
     assert_eq!(first.network.counters().gossip_dropped, 0, "nothing is lost that nobody needs");
 
     let peers = vec![second.address()];
     let mut follower = Node::start(NetworkConfig { peers, ..config(5, &numbers) });
     follower.connected(id(2)).await;
     tokio::select! {
-        () = second.pass_gossip_on() => panic!("the network has ended"),
+        () = second.forward_gossip() => panic!("the network has ended"),
         () = gossips_to(&first, &mut follower, Topic::SealedHeaders(GROUP)) => {}
     }
-    assert!(!hears_a_header(&first, &mut third).await, "nobody needs it there");
+    assert!(!receives_header(&first, &mut third).await, "nobody needs it there");
 
     follower.network.shutdown().await;
     second.disconnected(id(5)).await;
-    within("an end of it", async { while hears_a_header(&first, &mut second).await {} }).await;
+    within("an end of it", async { while receives_header(&first, &mut second).await {} }).await;
 }
 
 #[tokio::test]
-async fn gossip_goes_no_further_than_to_who_finds_nothing_right_in_it() {
+async fn gossip_is_forwarded_only_after_validation() {
     let mut nodes = validators(1).await;
     let mut relay = Node::start(NetworkConfig { peers: vec![nodes[0].address()], ..config(5, &[1]) });
     let mut last = Node::start(NetworkConfig { peers: vec![relay.address()], ..config(6, &[1]) });
@@ -92,24 +92,24 @@ async fn gossip_goes_no_further_than_to_who_finds_nothing_right_in_it() {
         |event: &NetworkEvent| matches!(event, NetworkEvent::Gossip { topic: Topic::Transactions(_), .. });
     assert!(!last.saw(is_heard));
     tokio::select! {
-        () = relay.pass_gossip_on() => panic!("the network has ended"),
+        () = relay.forward_gossip() => panic!("the network has ended"),
         () = gossips_to(&nodes[0], &mut last, Topic::Transactions(GROUP)) => {}
     }
     assert!(!nodes[0].saw(is_heard), "and it does not come back");
 }
 
-/// Whether a new sealed header arrives before gossip that is said after it.
-async fn hears_a_header(from: &Node, to: &mut Node) -> bool {
-    static SAID: AtomicU32 = AtomicU32::new(1 << 20);
-    let bytes = SAID.fetch_add(1, Ordering::Relaxed).to_le_bytes().to_vec();
-    let is_it = |event: &NetworkEvent, about: Topic| match event {
+/// Publishes a sealed header and then a transaction. Returns whether `to` has the header once the transaction arrives.
+async fn receives_header(from: &Node, to: &mut Node) -> bool {
+    static NEXT_PAYLOAD: AtomicU32 = AtomicU32::new(1 << 20);
+    let bytes = NEXT_PAYLOAD.fetch_add(1, Ordering::Relaxed).to_le_bytes().to_vec();
+    let is_probe = |event: &NetworkEvent, about: Topic| match event {
         NetworkEvent::Gossip { topic, bytes: heard, .. } => *topic == about && *heard == bytes,
         _ => false,
     };
     from.network.publish(Topic::SealedHeaders(GROUP), bytes.clone());
     from.network.publish(Topic::Transactions(GROUP), bytes.clone());
-    to.find("gossip", |event| is_it(event, Topic::Transactions(GROUP)).then_some(())).await;
-    to.saw(|event| is_it(event, Topic::SealedHeaders(GROUP)))
+    to.find("gossip", |event| is_probe(event, Topic::Transactions(GROUP)).then_some(())).await;
+    to.saw(|event| is_probe(event, Topic::SealedHeaders(GROUP)))
 }
 
 #[tokio::test]
@@ -126,7 +126,7 @@ async fn gossip_of_a_group_that_a_node_has_not_joined_does_not_reach_it() {
 }
 
 #[tokio::test]
-async fn requests_are_answered_each_with_its_own_answer() {
+async fn responses_are_matched_to_their_requests() {
     let mut nodes = validators(2).await;
     let mut answering = nodes.pop().unwrap();
     for number in 0..20 {
@@ -158,7 +158,7 @@ async fn the_largest_answer_arrives() {
 }
 
 #[tokio::test]
-async fn every_request_that_fails_says_so() {
+async fn every_failed_request_reports_an_error() {
     let mut nodes = validators(2).await;
     nodes[0].network.request(id(7), 1, vec![]);
     assert_eq!(nodes[0].response().await, (id(7), 1, Err(RequestError::NotConnected)));
@@ -198,7 +198,7 @@ async fn more_requests_than_the_bound_are_refused_at_once() {
 }
 
 #[tokio::test]
-async fn answers_to_strangers_take_no_more_memory_than_their_bound() {
+async fn response_bytes_in_flight_to_non_validators_are_bounded() {
     let limits = Limits { answer_bytes: 1_000, ..Limits::default() };
     let mut answering = Node::start(NetworkConfig { limits, ..config(1, &[1, 2]) });
     let peers = vec![answering.address()];
@@ -211,7 +211,7 @@ async fn answers_to_strangers_take_no_more_memory_than_their_bound() {
         answering.network.respond(token, vec![7; bytes]);
         assert_eq!(asking.response().await.2.is_ok(), comes);
     }
-    // What has arrived takes no room any more; that it has may be known a moment later.
+    // A sent response no longer counts towards the limit. Its bytes may be released slightly late, so allow failures.
     let mut answered = 0;
     while answered < 5 {
         stranger.network.request(id(1), 2, vec![]);
@@ -222,7 +222,7 @@ async fn answers_to_strangers_take_no_more_memory_than_their_bound() {
 }
 
 #[tokio::test]
-async fn a_permissioned_network_refuses_whoever_is_not_listed() {
+async fn a_permissioned_network_refuses_unlisted_peers() {
     let mut validator = Node::start(NetworkConfig { allowed: Some(ids(&[5])), ..config(1, &[1]) });
     let peers = vec![validator.address()];
     let stranger = Node::start(NetworkConfig { peers: peers.clone(), ..config(6, &[1]) });
@@ -237,7 +237,7 @@ async fn a_permissioned_network_refuses_whoever_is_not_listed() {
     .await;
     assert!(!validator.saw(|event| matches!(event, NetworkEvent::Connected(who) if *who == stranger.id)));
     assert!(validator.network.peers().iter().all(|peer| peer.node == id(5)));
-    // Struck off the list, the listed one goes too.
+    // Removing a peer from the allowlist disconnects it.
     validator.network.set_members(&ids(&[1]), Some(&[])).unwrap();
     validator.disconnected(id(5)).await;
 }
@@ -277,13 +277,13 @@ async fn a_banned_peer_is_admitted_when_its_ban_ends() {
 }
 
 #[tokio::test]
-async fn a_node_of_another_chain_is_sent_away() {
+async fn a_node_of_another_chain_is_banned() {
     let mut node = Node::start(config(1, &[1]));
     let chain = ChainId(Hash([8; 32]));
     let other = Node::start(NetworkConfig { chain, peers: vec![node.address()], ..config(5, &[1]) });
     node.connected(id(5)).await;
     node.disconnected(id(5)).await;
-    // Whoever hears of the other's chain first ends it.
+    // Either node may be the first to detect the mismatch and ban the other.
     assert!(node.network.counters().bans + other.network.counters().bans > 0);
 }
 
@@ -296,7 +296,7 @@ async fn random_bytes_and_half_open_connections_on_the_port_leave_others_working
         silent.push(TcpStream::connect(port).await.unwrap());
         let mut noisy = TcpStream::connect(port).await.unwrap();
         let noise: Vec<u8> = (0..=255).map(|byte: u8| byte.wrapping_mul(31).wrapping_add(round)).collect();
-        // The other end may have closed already, which is as good.
+        // Ignore write errors: the node may already have closed the connection.
         noisy.write_all(&noise).await.ok();
         noisy.write_all(&[0xff; 100_000]).await.ok();
         let mut answer = Vec::new();
@@ -314,7 +314,7 @@ async fn random_bytes_and_half_open_connections_on_the_port_leave_others_working
 }
 
 #[tokio::test]
-async fn strangers_beyond_the_bound_are_refused_and_a_validator_still_gets_in() {
+async fn the_inbound_limit_refuses_only_non_validators() {
     let limits = Limits { inbound: 2, ..Limits::default() };
     let mut node = Node::start(NetworkConfig { limits, ..config(1, &[1, 2]) });
     let peers = vec![node.address()];
@@ -335,7 +335,7 @@ async fn strangers_beyond_the_bound_are_refused_and_a_validator_still_gets_in() 
 }
 
 #[tokio::test]
-async fn peers_are_described_by_what_is_measured_and_what_they_say() {
+async fn peer_info_includes_round_trip_time_and_agent_version() {
     let nodes = validators(2).await;
     let described = within("a round trip and a version", async {
         loop {

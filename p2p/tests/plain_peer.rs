@@ -7,10 +7,10 @@ use libp2p::multiaddr::Protocol;
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::{Multiaddr, Swarm, SwarmBuilder, noise, ping, tcp, yamux};
 
-/// The number of its identity.
+/// The node number from which the plain peer's key is derived.
 pub const PLAIN: u8 = 99;
 
-/// A behaviour beside ping, without which a node closes the connection.
+/// Combines a behaviour with ping, because a node disconnects peers that do not answer pings.
 #[derive(NetworkBehaviour)]
 pub struct Pinged<B: NetworkBehaviour> {
     pub inner: B,

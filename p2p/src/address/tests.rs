@@ -9,7 +9,7 @@ fn node(seed: [u8; 32]) -> NodeId {
 
 proptest! {
     #[test]
-    fn a_node_id_and_its_peer_id_name_each_other(seed: [u8; 32]) {
+    fn node_id_and_peer_id_round_trip(seed: [u8; 32]) {
         let keypair = Keypair::ed25519_from_bytes(seed).unwrap();
         let peer = keypair.public().to_peer_id();
         let node = node_of(&peer).unwrap();
@@ -18,7 +18,7 @@ proptest! {
     }
 
     #[test]
-    fn a_shown_address_reads_back_the_same(seed: [u8; 32], ip: IpAddr, port in 1_u16..) {
+    fn an_address_round_trips_through_text(seed: [u8; 32], ip: IpAddr, port in 1_u16..) {
         let address = PeerAddress::new(node(seed), SocketAddr::new(ip, port));
         prop_assert_eq!(address.to_string().parse(), Ok(address.clone()));
         prop_assert_eq!(address.socket(), Some(SocketAddr::new(ip, port)));

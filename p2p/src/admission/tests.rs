@@ -16,7 +16,7 @@ fn open_network(limits: Limits) -> Behaviour {
     Behaviour::new(limits, BTreeSet::from([peer(0)]), None)
 }
 
-/// The whole of an inbound connection's start, as the swarm tells it.
+/// Runs the callbacks that the swarm makes for a new inbound connection.
 fn arrive(behaviour: &mut Behaviour, number: usize, who: PeerId, ip: &str) -> Result<(), Refusal> {
     let (connection, local, remote) = (ConnectionId::new_unchecked(number), address("10.0.0.1"), address(ip));
     let refusal = |denied: ConnectionDenied| denied.downcast::<Refusal>().unwrap();
@@ -44,7 +44,7 @@ fn a_permissioned_network_admits_the_listed_and_the_validators() {
 }
 
 #[test]
-fn a_ban_ends_and_a_validators_ends_sooner() {
+fn bans_expire_and_are_shorter_for_validators() {
     let now = Instant::now();
     let limits = Limits::default();
     let mut behaviour = open_network(limits.clone());
@@ -58,7 +58,7 @@ fn a_ban_ends_and_a_validators_ends_sooner() {
 }
 
 #[test]
-fn bans_are_bounded_and_the_first_to_end_makes_room() {
+fn a_full_ban_list_evicts_the_ban_that_expires_first() {
     let mut now = Instant::now();
     let mut behaviour = open_network(Limits::default());
     behaviour.ban(peer(1), now);
@@ -77,7 +77,7 @@ fn identity_multihash(number: usize) -> Vec<u8> {
 }
 
 #[test]
-fn strangers_fill_their_places_and_a_validator_still_finds_room() {
+fn validators_are_exempt_from_the_inbound_limit() {
     let mut behaviour = open_network(Limits { inbound: 3, ..Limits::default() });
     for number in 0..3 {
         assert_eq!(arrive(&mut behaviour, number, peer(1), &format!("10.0.1.{number}")), Ok(()));
@@ -87,7 +87,7 @@ fn strangers_fill_their_places_and_a_validator_still_finds_room() {
 }
 
 #[test]
-fn one_address_can_not_take_every_place() {
+fn inbound_connections_are_limited_per_address() {
     let mut behaviour = open_network(Limits { inbound_per_address: 2, ..Limits::default() });
     for number in 0..2 {
         assert_eq!(arrive(&mut behaviour, number, peer(1), "10.0.1.1"), Ok(()));
@@ -110,19 +110,19 @@ fn one_address_can_not_take_every_place() {
 }
 
 #[test]
-fn half_open_connections_are_bounded_by_address_and_in_sum() {
+fn half_open_connections_are_limited_per_address_and_in_total() {
     let limits = Limits { pending_inbound: 4, pending_inbound_per_address: 3, ..Limits::default() };
     let mut behaviour = open_network(limits);
-    let mut knock = |number: usize, ip: &str| {
+    let mut start_handshake = |number: usize, ip: &str| {
         let connection = ConnectionId::new_unchecked(number);
-        let knocked =
+        let result =
             behaviour.handle_pending_inbound_connection(connection, &address("10.0.0.1"), &address(ip));
-        knocked.map_err(|denied| denied.downcast::<Refusal>().unwrap())
+        result.map_err(|denied| denied.downcast::<Refusal>().unwrap())
     };
     for number in 0..3 {
-        assert_eq!(knock(number, "10.0.1.1"), Ok(()));
+        assert_eq!(start_handshake(number, "10.0.1.1"), Ok(()));
     }
-    assert_eq!(knock(3, "10.0.1.1"), Err(Refusal::PendingFromAddress));
-    assert_eq!(knock(4, "10.0.1.2"), Ok(()));
-    assert_eq!(knock(5, "10.0.1.3"), Err(Refusal::Pending));
+    assert_eq!(start_handshake(3, "10.0.1.1"), Err(Refusal::PendingFromAddress));
+    assert_eq!(start_handshake(4, "10.0.1.2"), Ok(()));
+    assert_eq!(start_handshake(5, "10.0.1.3"), Err(Refusal::Pending));
 }

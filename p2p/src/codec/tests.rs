@@ -7,7 +7,7 @@ const BOUND: usize = 300;
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back_in_order(messages in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..=BOUND), 0..8)) {
+    fn messages_round_trip_in_order(messages in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..=BOUND), 0..8)) {
         let mut wire = Cursor::new(Vec::new());
         for message in &messages {
             block_on(write_message(&mut wire, message, BOUND)).unwrap();

@@ -6,7 +6,7 @@ fn address(number: u8) -> PeerAddress {
 }
 
 #[test]
-fn a_peer_that_does_not_answer_is_tried_again_ever_more_slowly_up_to_a_bound() {
+fn failed_dials_back_off_up_to_the_maximum() {
     let (mut dialer, mut now) = (Dialer::default(), Instant::now());
     let peer = address(1);
     dialer.add(peer.clone(), false, now);
@@ -21,11 +21,11 @@ fn a_peer_that_does_not_answer_is_tried_again_ever_more_slowly_up_to_a_bound() {
     }
     assert_eq!(waits[0], FIRST_BACK_OFF);
     assert!(waits.is_sorted());
-    assert_eq!(waits.last(), Some(&LAST_BACK_OFF));
+    assert_eq!(waits.last(), Some(&MAX_BACK_OFF));
 }
 
 #[test]
-fn a_lost_peer_is_dialed_again_at_once_however_long_it_failed_before() {
+fn a_disconnected_peer_is_redialed_with_the_initial_backoff() {
     let (mut dialer, mut now) = (Dialer::default(), Instant::now());
     let node = address(1).node;
     dialer.add(address(1), false, now);
@@ -41,7 +41,7 @@ fn a_lost_peer_is_dialed_again_at_once_however_long_it_failed_before() {
 }
 
 #[test]
-fn an_attempt_that_fails_beside_a_standing_connection_changes_nothing() {
+fn a_failed_dial_to_a_connected_peer_is_not_retried() {
     let (mut dialer, now) = (Dialer::default(), Instant::now());
     dialer.add(address(1), false, now);
     assert_eq!(dialer.due(now).len(), 1);
@@ -65,7 +65,7 @@ fn a_discovered_address_alternates_with_the_configured_one_and_outlives_it() {
     dialer.add(address(1), false, now);
     dialer.discover(PeerAddress { port: 2, ..address(1) }, false, now);
     let mut attempt = |dialer: &mut Dialer| {
-        now += LAST_BACK_OFF;
+        now += MAX_BACK_OFF;
         let port = dialer.due(now)[0].port;
         dialer.failed(node, now);
         port

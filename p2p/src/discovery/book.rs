@@ -1,5 +1,5 @@
-//! The address book: the newest record of each validator, kept in a file with one record in hex per line. It is a cache,
-//! so an unreadable file or line only costs a lookup.
+//! The address book: the newest record of each validator, kept in a file with one record in hex per line. It is a
+//! cache, so an unreadable file or line only costs a lookup.
 
 use super::record::{MAX_RECORD_BYTES, SignedAddress};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +10,14 @@ use tokio::sync::watch;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{ChainId, NodeId};
 
-/// Validators that are joining or leaving may double their number.
+/// Read limit for the file. It allows for twice [`MAX_VALIDATORS`] records, as joining and leaving validators overlap.
 const MAX_FILE_BYTES: usize = 2 * MAX_VALIDATORS * (2 * MAX_RECORD_BYTES + 1);
 /// The minimum interval between writes, since a validator can change its record at will.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) struct AddressBook {
     records: BTreeMap<NodeId, SignedAddress>,
-    /// The text that the file should have.
+    /// The latest file contents, for the writer task.
     contents: watch::Sender<String>,
 }
 
@@ -49,7 +49,7 @@ impl AddressBook {
 
     pub(super) fn insert(&mut self, record: SignedAddress) {
         let address = record.address.clone();
-        // A renewal changes nothing that a restart needs.
+        // Skip the write if only the timestamp has changed: a restart needs just the address.
         if self.records.insert(address.node, record).is_none_or(|old| old.address != address) {
             self.contents
                 .send_replace(self.records().map(|record| hex::encode(&record.bytes) + "\n").collect());

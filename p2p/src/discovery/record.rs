@@ -12,7 +12,7 @@ pub(super) const MAX_RECORD_BYTES: usize = SIGNATURE_BYTES + 8 + 67 + MAX_HOST_B
 #[derive(Clone, Debug)]
 pub(super) struct SignedAddress {
     pub(super) address: PeerAddress,
-    /// Orders the records of one node.
+    /// The signing time in Unix milliseconds. A node's later record supersedes its earlier records.
     pub(super) time_ms: u64,
     pub(super) bytes: Vec<u8>,
 }
@@ -48,7 +48,7 @@ impl SignedAddress {
         Some(SignedAddress { address, time_ms, bytes })
     }
 
-    /// Whether the node that it names has signed it for this chain.
+    /// Whether the record is signed for `chain` by the node that it names.
     pub(super) fn is_authentic(&self, chain: ChainId) -> bool {
         let key = ed25519::PublicKey::try_from_bytes(self.address.node.0.as_bytes()).ok();
         let parts = self.bytes.split_at_checked(SIGNATURE_BYTES);
@@ -56,7 +56,8 @@ impl SignedAddress {
             .is_some_and(|(key, (signature, body))| key.verify(&signing_bytes(chain, body), signature))
     }
 
-    /// Whether the address can mean the same machine to its author and to this node.
+    /// Rejects unspecified, multicast and link-local IPs, and loopback unless the record came from this machine. Such
+    /// addresses would not lead this node to the record's author.
     pub(super) fn is_dialable(&self, is_from_this_machine: bool) -> bool {
         match self.address.socket().map(|socket| socket.ip().to_canonical()) {
             None => true,
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_mean_another_machine_here_are_not_dialed() {
+    fn unroutable_addresses_from_remote_peers_are_not_dialed() {
         for host in ["127.0.0.1", "::1", "::ffff:127.0.0.1", "0.0.0.0", "169.254.0.1", "fe80::1", "224.0.0.1"]
         {
             assert!(!record(1, host).is_dialable(false), "{host}");

@@ -13,7 +13,7 @@ fn is_full(result: Result<(), PushError>) -> bool {
 }
 
 #[test]
-fn bytes_are_bounded_and_come_free_as_the_node_takes_events() {
+fn queued_bytes_are_bounded_and_released_as_events_are_consumed() {
     let (queue, mut events) = EventQueue::new(100, 1000, Arc::default());
     queue.try_push(frame(600)).unwrap();
     assert!(is_full(queue.try_push(frame(500))));
@@ -24,14 +24,14 @@ fn bytes_are_bounded_and_come_free_as_the_node_takes_events() {
 }
 
 #[test]
-fn one_event_over_the_byte_bound_passes_when_nothing_waits() {
+fn an_empty_queue_accepts_one_event_above_the_byte_limit() {
     let (queue, _events) = EventQueue::new(100, 10, Arc::default());
     queue.try_push(frame(500)).unwrap();
     assert!(is_full(queue.try_push(frame(0))), "and then nothing follows until it is taken");
 }
 
 #[test]
-fn connections_and_responses_have_room_when_bulk_has_none() {
+fn reserved_capacity_remains_when_frames_fill_the_queue() {
     let (queue, mut events) = EventQueue::new(3, 1000, Arc::default());
     while queue.try_push(frame(1)).is_ok() {}
     for _ in 0..RESERVED_EVENTS {
@@ -46,7 +46,7 @@ fn connections_and_responses_have_room_when_bulk_has_none() {
 }
 
 #[test]
-fn a_closed_queue_gives_what_it_holds_and_then_ends() {
+fn a_closed_queue_delivers_its_remaining_events() {
     let (queue, mut events) = EventQueue::new(3, 1000, Arc::default());
     queue.try_push(frame(1)).unwrap();
     queue.close();

@@ -38,7 +38,7 @@ impl Pair {
         }
     }
 
-    /// Writes until the receiver grants no more; returns the bytes written.
+    /// Writes until the receive window is exhausted, and returns the number of bytes written.
     fn fill(&mut self, stream: &mut Stream) -> usize {
         let mut written = 0;
         loop {

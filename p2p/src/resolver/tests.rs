@@ -32,7 +32,7 @@ fn start(number: u8, resolver: Resolver) -> (Network, mpsc::Receiver<NetworkEven
     start_with(config, None, resolver, &Handle::current()).unwrap()
 }
 
-/// A node connects to a peer whose name lists `before` ahead of the address that it listens on.
+/// Asserts that a node connects to a peer whose host name resolves to `before`, followed by the peer's real address.
 async fn connects_past(before: Vec<SocketAddr>) {
     let (peer, _events) = start(1, resolver(Vec::new()));
     let (node, mut events) = start(2, resolver([before, vec![peer.listen_address()]].concat()));

@@ -19,7 +19,7 @@ fn faults_add_up_to_a_ban_and_the_count_starts_again() {
 }
 
 #[test]
-fn faults_are_forgiven_with_time() {
+fn penalty_points_decay_over_time() {
     let (mut scores, mut now) = (Scores::default(), Instant::now());
     for _ in 0..100 {
         assert!(!scores.report(node(1), Misbehaviour::Malformed, now));
@@ -28,7 +28,7 @@ fn faults_are_forgiven_with_time() {
 }
 
 #[test]
-fn one_nodes_faults_are_not_anothers() {
+fn scores_are_kept_per_node() {
     let (mut scores, now) = (Scores::default(), Instant::now());
     assert!(!scores.report(node(1), Misbehaviour::Forged, now));
     assert!(!scores.report(node(2), Misbehaviour::Forged, now));
@@ -36,7 +36,7 @@ fn one_nodes_faults_are_not_anothers() {
 }
 
 #[test]
-fn a_crowd_of_small_offenders_does_not_wash_away_a_big_one() {
+fn many_low_scores_do_not_evict_a_high_score() {
     let (mut scores, now) = (Scores::default(), Instant::now());
     assert!(!scores.report(node(0), Misbehaviour::Forged, now));
     for number in 1..=MAX_SCORED {

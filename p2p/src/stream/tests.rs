@@ -31,7 +31,7 @@ fn priority() -> impl Strategy<Value = Priority> {
 
 proptest! {
     #[test]
-    fn frames_leave_by_priority_and_within_one_in_order(sent in prop::collection::vec((priority(), any::<Vec<u8>>()), 0..50)) {
+    fn frames_are_sent_by_priority_and_then_in_fifo_order(sent in prop::collection::vec((priority(), any::<Vec<u8>>()), 0..50)) {
         let queue = queue(100, 1 << 20);
         for (priority, bytes) in &sent {
             prop_assert_eq!(queue.push(*priority, frame(bytes)), Pushed { queued: true, dropped: 0 });
@@ -59,7 +59,7 @@ proptest! {
     }
 
     #[test]
-    fn what_one_end_writes_the_other_reads(sent in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..20), large in 0_usize..100_000) {
+    fn frames_round_trip_through_a_stream(sent in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..20), large in 0_usize..100_000) {
         let mut sent = sent;
         sent.push(vec![7; large]);
         let frames: Vec<_> = sent.iter().map(|bytes| frame(bytes)).collect();
@@ -79,7 +79,7 @@ proptest! {
 }
 
 #[test]
-fn a_link_is_read_no_further_than_its_room_reaches() {
+fn reading_pauses_at_the_limit_on_unprocessed_bytes() {
     let sent: Vec<Arc<[u8]>> = (0..1_000_u16).map(|number| frame(&number.to_le_bytes())).collect();
     let mut wire = Cursor::new(Vec::new());
     block_on(write_batch(&mut wire, &sent, &mut Vec::new())).unwrap();
@@ -89,15 +89,15 @@ fn a_link_is_read_no_further_than_its_room_reaches() {
         pin!(read_frames(NodeId(Hash([1; 32])), Cursor::new(wire.into_inner()), &events, &tally));
     let mut context = Context::from_waker(Waker::noop());
     assert!(reading.as_mut().poll(&mut context).is_pending());
-    let mut unjudged: Vec<NetworkEvent> = std::iter::from_fn(|| received.try_recv().ok()).collect();
-    assert_eq!(unjudged.len(), ROOM_BYTES / LEAST_ROOM_BYTES);
-    unjudged.truncate(unjudged.len() - 10);
+    let mut unprocessed: Vec<NetworkEvent> = std::iter::from_fn(|| received.try_recv().ok()).collect();
+    assert_eq!(unprocessed.len(), MAX_UNPROCESSED_BYTES / MIN_PERMIT_BYTES);
+    unprocessed.truncate(unprocessed.len() - 10);
     assert!(reading.as_mut().poll(&mut context).is_pending());
     assert_eq!(std::iter::from_fn(|| received.try_recv().ok()).count(), 10);
 }
 
 #[test]
-fn a_full_lane_of_batches_loses_its_oldest_and_one_of_votes_refuses_the_newest() {
+fn a_full_lane_evicts_old_batches_but_refuses_new_votes() {
     for (priority, queued, left) in [
         (Priority::Batch, true, [[2], [3]]),
         (Priority::Sync, true, [[2], [3]]),
@@ -112,7 +112,7 @@ fn a_full_lane_of_batches_loses_its_oldest_and_one_of_votes_refuses_the_newest()
 }
 
 #[test]
-fn a_frame_over_the_bound_is_refused_and_pushes_nothing_out() {
+fn an_oversized_frame_is_refused_and_evicts_nothing() {
     let queue = queue(10, usize::MAX);
     queue.push(Priority::Batch, frame(&[1]));
     let pushed = queue.push(Priority::Batch, frame(&vec![0; MAX_FRAME_BYTES + 1]));
@@ -121,7 +121,7 @@ fn a_frame_over_the_bound_is_refused_and_pushes_nothing_out() {
 }
 
 #[test]
-fn a_claimed_frame_over_the_bound_ends_the_reading() {
+fn an_oversized_length_prefix_stops_the_reader() {
     let (events, mut received) = EventQueue::new(100, 1 << 20, Arc::default());
     let claim = u32::MAX.to_le_bytes();
     let ended = block_on(read_frames(NodeId(Hash([1; 32])), Cursor::new(claim), &events, &Tally::default()));

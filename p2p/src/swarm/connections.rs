@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use witan_types::NodeId;
 
 impl Driver {
-    /// Dials a peer the dialer found due, looking its name up first if it has one.
+    /// Dials a peer, first resolving its host name if it has no IP address.
     pub(super) fn dial(&mut self, address: PeerAddress) {
         self.shared.unreached.insert_new(&address);
         if let Some(socket) = address.socket() {
@@ -31,7 +31,7 @@ impl Driver {
         let (resolver, notices, node) = (self.resolver.clone(), self.notices.clone(), address.node);
         tokio::spawn(async move {
             let sockets = resolver.resolve(address).await;
-            // An error means that the network has ended.
+            // An error means that the network has stopped.
             notices.send(Notice::Resolved(node, sockets)).await.ok();
         });
     }
@@ -43,8 +43,8 @@ impl Driver {
         }
         let sockets: Vec<SocketAddr> = sockets.into_iter().map(canonical).collect();
         let Some(peer) = peer_of(node) else { return self.dialer.remove(node) };
-        // A port of its own: two nodes that dial each other from their listening ports at once would make one
-        // half-broken connection of it.
+        // Use an ephemeral port. If two nodes dialed each other from their listening ports at once, TCP simultaneous
+        // open would merge the two dials into one broken connection.
         let options = DialOpts::peer_id(peer)
             .condition(PeerCondition::DisconnectedAndNotDialing)
             .addresses(sockets.iter().copied().map(multiaddr_of).collect())
@@ -137,8 +137,8 @@ impl Driver {
             link: Link::None,
             readers: VecDeque::new(),
             allowance: Allowance::new(self.limits.peer_bytes_per_second, Instant::now()),
-            sent_away: None,
-            may_refuse: !connection.inbound,
+            ban_at: None,
+            close_means_refusal: !connection.inbound,
             is_unreadable: false,
         };
         self.peers.insert(node, peer);
@@ -156,8 +156,8 @@ impl Driver {
             queue: self.new_queue(&id),
         };
         self.shared.peers.insert(node, seen);
-        self.pass_headers_on();
-        self.shared.tell(NetworkEvent::Connected(node));
+        self.update_header_subscriptions();
+        self.shared.emit(NetworkEvent::Connected(node));
     }
 
     pub(super) fn on_closed(&mut self, id: &PeerId, connection: ConnectionId) {
@@ -167,7 +167,7 @@ impl Driver {
         peer.connections.retain(|other| other.id != connection);
         if peer.connections.is_empty() {
             peer.end_tasks();
-            if peer.may_refuse {
+            if peer.close_means_refusal {
                 self.shared.handshakes.set(node, Some(HandshakeFailure::Refused));
             }
             self.peers.remove(&node);
@@ -175,15 +175,15 @@ impl Driver {
             self.dialer.lost(node, Instant::now());
             self.note_unreached(node, false);
             self.forget_neighbour(id);
-            self.pass_headers_on();
-            self.shared.tell(NetworkEvent::Disconnected(node));
+            self.update_header_subscriptions();
+            self.shared.emit(NetworkEvent::Disconnected(node));
         } else {
             peer.link.on_connection_closed(connection);
             self.open_link(node);
         }
     }
 
-    /// Counts a fault, and refuses the peer for a time if it was one too many.
+    /// Scores a fault, and bans and disconnects the peer if its score reaches the threshold.
     pub(super) fn report(&mut self, node: NodeId, fault: Misbehaviour) {
         self.shared.tally.misbehaviours.one();
         let now = Instant::now();
@@ -200,16 +200,16 @@ impl Driver {
     /// Closes every connection with a node.
     pub(super) fn disconnect(&mut self, node: NodeId) {
         if let Some(peer) = self.peers.get_mut(&node) {
-            peer.may_refuse = false;
-            // An error means that it is not connected.
+            peer.close_means_refusal = false;
+            // An error means that the peer is already disconnected.
             self.swarm.disconnect_peer_id(peer.id).ok();
         }
     }
 
-    /// Keeps these nodes apart from this one until told otherwise.
-    pub(super) fn part(&mut self, nodes: &BTreeSet<NodeId>) {
-        let apart = nodes.iter().filter_map(|node| peer_of(*node)).collect();
-        self.swarm.behaviour_mut().admission.set_apart(apart);
+    /// Injects a partition: disconnects these nodes, and refuses them until the set is replaced.
+    pub(super) fn partition(&mut self, nodes: &BTreeSet<NodeId>) {
+        let partitioned = nodes.iter().filter_map(|node| peer_of(*node)).collect();
+        self.swarm.behaviour_mut().admission.set_partitioned(partitioned);
         for node in nodes {
             self.disconnect(*node);
         }
@@ -234,6 +234,6 @@ impl Driver {
             }
             self.change_partner(node, &id);
         }
-        self.pass_headers_on();
+        self.update_header_subscriptions();
     }
 }

@@ -36,7 +36,7 @@ impl Driver {
         let Some((id, connection)) = peer.and_then(|peer| Some((peer.id, peer.connections.back()?))) else {
             return;
         };
-        // A stranger that connects must not fill the routing table, or tell this node its address.
+        // An inbound non-validator is not trusted to enter the routing table or to report this node's address.
         if self.members.validators.contains(&id) || (!connection.inbound && self.members.lists(&id)) {
             discovery.on_identified(kademlia, (id, connection.address), &info.observed_addr);
         }

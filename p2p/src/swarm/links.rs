@@ -1,4 +1,4 @@
-//! Validator links: one stream to write and one to read with every partner, for as long as a connection stands.
+//! Validator links: each pair of connected validators (link partners) keeps one stream in each direction.
 
 use super::{Driver, Notice, Peer};
 use crate::link::{Event, Opened};
@@ -17,25 +17,25 @@ use witan_types::NodeId;
 const REOPEN_AFTER: Duration = Duration::from_millis(100);
 /// How long a partner may take to accept a stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(12);
-/// The most streams read from one partner at once: the newest, and one that it is leaving.
+/// Maximum number of streams read from one peer at once: the newest, and the stream that it replaces.
 const MAX_READERS: usize = 2;
 
-/// The stream this node writes to a partner. An extra connection changes nothing while it stands, so that no frame
-/// is lost or overtaken when two nodes dial each other at once.
+/// The state of the outbound stream to a link partner. An open stream never moves to a newer connection, so that no
+/// frame is lost or reordered when two nodes dial each other at once.
 #[derive(Debug)]
 pub(super) enum Link {
-    /// None: the peer is no partner, or nothing was tried yet.
+    /// The peer is not a link partner, or no stream has been requested yet.
     None,
-    /// To be opened again at this time.
+    /// The stream failed, and will be reopened at this time.
     Waiting(Instant),
-    /// Asked for on this connection, and given up at this time.
+    /// A stream was requested on this connection, with this deadline.
     Opening(ConnectionId, Instant),
-    /// Written by a task.
+    /// The stream is open on this connection, and this task writes to it.
     Open(ConnectionId, AbortHandle),
 }
 
 impl Link {
-    /// When it needs attention.
+    /// The time at which to retry opening the stream.
     pub(super) fn due(&self) -> Option<Instant> {
         match self {
             Link::Waiting(at) | Link::Opening(_, at) => Some(*at),
@@ -50,7 +50,7 @@ impl Link {
         }
     }
 
-    /// Lets go of a stream on a connection that is gone.
+    /// Resets the link if its stream was on the closed connection.
     pub(super) fn on_connection_closed(&mut self, connection: ConnectionId) {
         if self.connection() == Some(connection) {
             self.end();
@@ -66,7 +66,7 @@ impl Link {
 }
 
 impl Peer {
-    /// Ends the tasks of its link.
+    /// Aborts the link's writer and reader tasks.
     pub(super) fn end_tasks(&mut self) {
         self.link.end();
         for reader in self.readers.drain(..) {
@@ -76,12 +76,12 @@ impl Peer {
 }
 
 impl Driver {
-    /// A queue for frames, if the peer is a partner.
+    /// Creates a send queue if the peer is a link partner.
     pub(super) fn new_queue(&self, id: &PeerId) -> Option<Arc<SendQueue>> {
         self.members.partners.contains(id).then(|| Arc::new(SendQueue::new(&self.limits)))
     }
 
-    /// Opens the link with a peer on its newest connection, if it is a partner without one.
+    /// Opens the outbound stream on the peer's newest connection, if the peer is a link partner without a stream.
     pub(super) fn open_link(&mut self, node: NodeId) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         if !self.members.partners.contains(&peer.id) || !matches!(peer.link, Link::None) {
@@ -93,7 +93,7 @@ impl Driver {
         }
     }
 
-    /// Opens the links that are due.
+    /// Reopens the links whose retry delay or opening deadline has passed.
     pub(super) fn reopen_links(&mut self, now: Instant) {
         let due = |peer: &Peer| peer.link.due().is_some_and(|at| at <= now);
         let nodes: Vec<NodeId> =
@@ -123,7 +123,7 @@ impl Driver {
             let ended = read_frames(node, stream, &shared.events, &shared.tally).await;
             tracing::debug!(%node, %ended, "the stream from a validator closed");
             if ended.kind() == io::ErrorKind::InvalidData {
-                // An error means that the network has ended.
+                // An error means that the network has stopped.
                 notices.send(Notice::Misbehaved(node, Misbehaviour::Oversized)).await.ok();
             }
         });
@@ -147,13 +147,13 @@ impl Driver {
         let writer = tokio::spawn(async move {
             let ended = write_frames(queue, stream, &shared.tally).await;
             tracing::debug!(%node, %ended, "the stream to a validator closed");
-            // An error means that the network has ended.
+            // An error means that the network has stopped.
             notices.send(Notice::WriterEnded(node, connection)).await.ok();
         });
         peer.link = Link::Open(connection, writer.abort_handle());
     }
 
-    /// The stream on this connection was refused or broke: another is due, unless there is one by now.
+    /// Schedules a retry after the outbound stream was refused or broke, unless the link has left that connection.
     pub(super) fn on_writer_ended(&mut self, node: NodeId, connection: ConnectionId) {
         if let Some(peer) = self.peers.get_mut(&node)
             && peer.link.connection() == Some(connection)
@@ -162,7 +162,7 @@ impl Driver {
         }
     }
 
-    /// Makes a connected peer a partner, or ends its being one, as the members say now.
+    /// Opens or closes the link with a connected peer after a membership change.
     pub(super) fn change_partner(&mut self, node: NodeId, id: &PeerId) {
         let validator = self.members.validators.contains(id);
         let queue = self.new_queue(id);

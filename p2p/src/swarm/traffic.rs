@@ -1,9 +1,9 @@
-//! Gossip, requests, and what peers say of themselves.
+//! The driver's handling of gossip, requests, identify and ping.
 
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
 use crate::behaviour::{
-    OUTCOMES, STATE_SYNC, VERSION, chain_in, chain_name, protocol_name, topic_name, topics,
+    OUTCOMES, STATE_SYNC, VERSION, chain_name, parse_chain, protocol_name, topic_name, topics,
 };
 use crate::codec::Request;
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
@@ -18,11 +18,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use witan_types::NodeId;
 
-/// What one message costs of a peer's allowance besides its bytes: the work it makes however small it is.
+/// Bytes charged to a peer's rate limit per message on top of the payload, for the fixed cost of processing.
 const MESSAGE_COST: usize = 512;
-/// How long a peer of another chain may stay: so long that it hears the same of this node, or only one of the two would ever
-/// know why they don't come together.
-const SEND_AWAY_AFTER: Duration = Duration::from_millis(500);
+/// The delay before banning a peer of another chain. It lets the peer receive this node's identify message, so that
+/// both sides can report the mismatch.
+const WRONG_CHAIN_GRACE: Duration = Duration::from_millis(500);
 
 impl Driver {
     pub(super) fn publish(&mut self, topic: Topic, bytes: Vec<u8>) {
@@ -43,11 +43,11 @@ impl Driver {
         }
     }
 
-    /// Takes part in the gossip of what this node knows itself while somebody is connected who may hear it only from here: validators
-    /// are all connected with whoever says it first.
-    pub(super) fn pass_headers_on(&mut self) {
+    /// Subscribes to the `own_headers` topics only while a peer without a validator link is connected, as that peer may
+    /// depend on this node to forward them. Validators are all connected directly to the publisher.
+    pub(super) fn update_header_subscriptions(&mut self) {
         let needed = self.peers.values().any(|peer| !self.members.partners.contains(&peer.id));
-        if std::mem::replace(&mut self.passes_headers_on, needed) == needed {
+        if std::mem::replace(&mut self.forwards_headers, needed) == needed {
             return;
         }
         let gossip = &mut self.swarm.behaviour_mut().gossip;
@@ -68,7 +68,7 @@ impl Driver {
         let gossip = &mut self.swarm.behaviour_mut().gossip;
         for topic in self.topics.values() {
             let name = topic_name(self.chain, *topic);
-            if self.own_headers.contains(topic) && !self.passes_headers_on {
+            if self.own_headers.contains(topic) && !self.forwards_headers {
                 gossip.unsubscribe(&name);
             } else if let Err(error) = gossip.subscribe(&name) {
                 tracing::warn!(topic = %name, %error, "could not subscribe to a gossip topic");
@@ -98,17 +98,19 @@ impl Driver {
             gossip.report_message_validation_result(&message_id, source, MessageAcceptance::Ignore);
         }
         let (bytes, token) = (message.data, GossipToken { from, id: message_id.0 });
-        let wanted = self.afford(from, bytes.len());
-        if wanted && self.shared.events.try_push(NetworkEvent::Gossip { topic, from, token, bytes }).is_ok() {
+        let is_within_limit = self.try_charge(from, bytes.len());
+        if is_within_limit
+            && self.shared.events.try_push(NetworkEvent::Gossip { topic, from, token, bytes }).is_ok()
+        {
             self.shared.tally.gossip_in.one();
         } else {
             self.shared.tally.gossip_dropped.one();
         }
     }
 
-    /// Takes a message's cost from a peer's allowance. A validator that is over it loses messages, anyone else
-    /// points too: a validator may relay what others flood it with.
-    fn afford(&mut self, from: NodeId, bytes: usize) -> bool {
+    /// Charges a message to a peer's rate limit, and returns `false` if the message must be dropped. Only
+    /// non-validators are also penalized, because a validator may be relaying a flood from others.
+    fn try_charge(&mut self, from: NodeId, bytes: usize) -> bool {
         let Some(peer) = self.peers.get_mut(&from) else { return false };
         let enough = peer.allowance.take(bytes.saturating_add(MESSAGE_COST), Instant::now());
         if !enough && !self.members.validators.contains(&peer.id) {
@@ -121,8 +123,8 @@ impl Driver {
         let Some(peer) = self.peers.get(&to) else {
             return self.shared.fail_request(to, id, RequestError::NotConnected);
         };
-        let under_way = self.requests.values().filter(|(node, _)| *node == to).count();
-        if self.requests.len() >= self.limits.requests || under_way >= self.limits.requests_per_peer {
+        let in_flight = self.requests.values().filter(|(node, _)| *node == to).count();
+        if self.requests.len() >= self.limits.requests || in_flight >= self.limits.requests_per_peer {
             return self.shared.fail_request(to, id, RequestError::Refused);
         }
         let request = self.swarm.behaviour_mut().requests.send_request(&peer.id, Request::Bytes(bytes));
@@ -133,14 +135,13 @@ impl Driver {
     pub(super) fn respond(&mut self, token: ResponseToken, bytes: Vec<u8>) {
         let ResponseToken { to, id, channel } = token;
         let size = bytes.len();
-        let is_validators =
-            self.peers.get(&to).is_some_and(|peer| self.members.validators.contains(&peer.id));
-        let on_their_way: usize = self.answers.values().sum();
-        let fits = is_validators || on_their_way.saturating_add(size) <= self.limits.answer_bytes;
+        let is_validator = self.peers.get(&to).is_some_and(|peer| self.members.validators.contains(&peer.id));
+        let bytes_in_flight: usize = self.answers.values().sum();
+        let fits = is_validator || bytes_in_flight.saturating_add(size) <= self.limits.answer_bytes;
         if !fits || self.swarm.behaviour_mut().requests.send_response(channel, bytes).is_err() {
             return self.shared.tally.requests_dropped.one();
         }
-        if !is_validators {
+        if !is_validator {
             self.answers.insert(id, size);
         }
     }
@@ -177,15 +178,17 @@ impl Driver {
     }
 
     fn on_response(&self, from: NodeId, id: u64, response: Vec<u8>) {
-        if self.shared.cuts.stops_in(from) {
+        if self.shared.cuts.blocks_inbound(from) {
             return self.shared.fail_request(from, id, RequestError::Timeout);
         }
-        self.shared.tell(NetworkEvent::Response { from, id, result: Ok(response) });
+        self.shared.emit(NetworkEvent::Response { from, id, result: Ok(response) });
     }
 
     fn on_request(&mut self, from: NodeId, token: ResponseToken, bytes: Vec<u8>) {
-        let wanted = self.afford(from, bytes.len());
-        if wanted && self.shared.events.try_push(NetworkEvent::Request { from, token, bytes }).is_ok() {
+        let is_within_limit = self.try_charge(from, bytes.len());
+        if is_within_limit
+            && self.shared.events.try_push(NetworkEvent::Request { from, token, bytes }).is_ok()
+        {
             self.shared.tally.requests_in.one();
         } else {
             self.shared.tally.requests_dropped.one();
@@ -220,10 +223,10 @@ impl Driver {
             _ => return,
         };
         if let Some(node) = node_of(&peer_id) {
-            self.peers.entry(node).and_modify(|peer| peer.may_refuse = false);
+            self.peers.entry(node).and_modify(|peer| peer.close_means_refusal = false);
             self.shared.handshakes.set(node, None);
         }
-        // Whoever is refused may go on talking until its connection has closed.
+        // A refused peer can still send messages until its connection has closed.
         let is_admitted = self.swarm.behaviour().admission.admits(&peer_id, Instant::now()).is_ok();
         let Some(node) = node_of(&peer_id).filter(|_| is_admitted) else { return };
         if info.protocol_version != chain_name(self.chain) {
@@ -241,16 +244,19 @@ impl Driver {
             info.protocols.iter().filter_map(|name| name.as_ref().strip_prefix(&prefix)?.parse().ok());
         let protocol = Some(announced.max().unwrap_or(witan_types::FIRST_PROTOCOL));
         self.shared.peers.change(node, |peer| {
-            (peer.version, peer.protocol) = (version, protocol);
-            (peer.state_sync, peer.outcomes) = (state_sync, outcomes);
+            peer.version = version;
+            peer.protocol = protocol;
+            peer.state_sync = state_sync;
+            peer.outcomes = outcomes;
         });
     }
 
-    /// Warns once of an oversized or malformed identify message. Strangers that dial in cause no log line.
+    /// Warns once of an oversized or malformed identify message. Inbound non-validators cause no log line.
     fn note_unreadable(&mut self, id: &PeerId, error: &io::Error) {
         let Some(node) = node_of(id).filter(|_| error.kind() == io::ErrorKind::InvalidData) else { return };
         let Some(peer) = self.peers.get_mut(&node).filter(|peer| !peer.is_unreadable) else { return };
-        (peer.is_unreadable, peer.may_refuse) = (true, false);
+        peer.is_unreadable = true;
+        peer.close_means_refusal = false;
         if self.members.validators.contains(id) || peer.connections.iter().any(|it| !it.inbound) {
             tracing::warn!(
                 %node,
@@ -261,24 +267,29 @@ impl Driver {
         }
     }
 
-    /// Notes once that a peer is not of this chain, however often it says so.
-    fn note_other_chain(&mut self, node: NodeId, speaks: &str) {
-        let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.sent_away.is_none()) else { return };
+    /// Records that a peer is on another chain, and schedules its ban. Repeated identify messages are ignored.
+    fn note_other_chain(&mut self, node: NodeId, protocol_version: &str) {
+        let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.ban_at.is_none()) else { return };
         tracing::warn!(%node, "a peer uses a different chain or protocol version");
-        peer.sent_away = Some(Instant::now() + SEND_AWAY_AFTER);
+        peer.ban_at = Some(Instant::now() + WRONG_CHAIN_GRACE);
         if let Some(connection) = peer.connections.back() {
-            self.shared.others.met(node, connection.address, chain_in(speaks), std::time::Instant::now());
+            self.shared.others.record(
+                node,
+                connection.address,
+                parse_chain(protocol_version),
+                std::time::Instant::now(),
+            );
         }
     }
 
-    /// Refuses the peers of other chains whose time is up.
-    pub(super) fn send_away(&mut self, now: Instant) {
-        let is_due = |peer: &Peer| peer.sent_away.is_some_and(|due| due <= now);
+    /// Bans the peers of other chains whose [`WRONG_CHAIN_GRACE`] has passed.
+    pub(super) fn ban_wrong_chain_peers(&mut self, now: Instant) {
+        let is_due = |peer: &Peer| peer.ban_at.is_some_and(|due| due <= now);
         let due: Vec<NodeId> =
             self.peers.iter().filter(|(_, peer)| is_due(peer)).map(|(node, _)| *node).collect();
         for node in due {
             if let Some(peer) = self.peers.get_mut(&node) {
-                peer.sent_away = None;
+                peer.ban_at = None;
             }
             self.report(node, Misbehaviour::WrongChain);
         }
@@ -294,8 +305,8 @@ impl Driver {
                     });
                 }
             }
-            // libp2p keeps a first failure to itself, and after it can fail to open a stream at all: a silent peer is seldom told as a
-            // time-out.
+            // libp2p does not report the first failure, and the retry may fail to open a stream at all. A silent peer
+            // therefore usually shows up as `Other`, not as `Timeout`.
             Err(failure @ (ping::Failure::Timeout | ping::Failure::Other { .. })) => {
                 tracing::debug!(peer = %event.peer, %failure, "a peer is not answering pings");
                 self.swarm.close_connection(event.connection);

@@ -1,4 +1,4 @@
-//! Networks in one process over the loopback address, and what a test waits for.
+//! In-process nodes on the loopback address, and helpers that wait for their events.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -13,7 +13,7 @@ use witan_p2p::{
 };
 use witan_types::{ChainId, GroupId, Hash, NodeId};
 
-/// Long enough for anything here on a busy machine: a test that gets here has failed.
+/// The timeout of every wait, long enough for a busy machine. Reaching it fails the test.
 pub const DEADLINE: Duration = Duration::from_secs(60);
 pub const GROUP: GroupId = GroupId(1);
 
@@ -34,7 +34,7 @@ pub fn ids(numbers: &[u8]) -> Vec<NodeId> {
     numbers.iter().map(|number| id(*number)).collect()
 }
 
-/// The configuration of a node: by default no validator, open, without peers.
+/// The configuration of node `number`, with no allowlist and no configured peers.
 pub fn config(number: u8, validators: &[u8]) -> NetworkConfig {
     NetworkConfig {
         identity_seed: [number; 32],
@@ -49,24 +49,24 @@ pub fn config(number: u8, validators: &[u8]) -> NetworkConfig {
     }
 }
 
-/// A running network with its events. Events that a wait passes over are kept for later waits.
+/// A running network with its events. Events that one wait skips are kept for later waits.
 pub struct Node {
     pub id: NodeId,
     pub network: Network,
     events: mpsc::Receiver<NetworkEvent>,
-    passed: VecDeque<NetworkEvent>,
+    skipped: VecDeque<NetworkEvent>,
 }
 
 impl Node {
     pub fn start(config: NetworkConfig) -> Node {
         let id = node_id(config.identity_seed).unwrap();
         let (network, events) = start(config, &Handle::current()).unwrap();
-        Node { id, network, events, passed: VecDeque::new() }
+        Node { id, network, events, skipped: VecDeque::new() }
     }
 
     pub fn discovering(config: NetworkConfig, discovery: witan_p2p::DiscoveryConfig) -> Node {
         let (network, events) = witan_p2p::start_discovering(config, discovery, &Handle::current()).unwrap();
-        Node { id: network.node(), network, events, passed: VecDeque::new() }
+        Node { id: network.node(), network, events, skipped: VecDeque::new() }
     }
 
     pub fn address(&self) -> PeerAddress {
@@ -81,12 +81,12 @@ impl Node {
         self.network.send(to.id, priority, frame(text))
     }
 
-    /// The first event, past or future, that `wanted` takes.
+    /// Consumes the first buffered or future event for which `wanted` returns `Some`, and returns that value.
     pub async fn find<T>(&mut self, what: &str, mut wanted: impl FnMut(&NetworkEvent) -> Option<T>) -> T {
-        if let Some((place, found)) =
-            self.passed.iter().enumerate().find_map(|(at, event)| Some((at, wanted(event)?)))
+        if let Some((index, found)) =
+            self.skipped.iter().enumerate().find_map(|(at, event)| Some((at, wanted(event)?)))
         {
-            self.passed.remove(place);
+            self.skipped.remove(index);
             return found;
         }
         within(what, async {
@@ -96,7 +96,7 @@ impl Node {
                 if let Some(found) = wanted(&event) {
                     return found;
                 }
-                self.passed.push_back(event);
+                self.skipped.push_back(event);
             }
         })
         .await
@@ -135,13 +135,13 @@ impl Node {
         .await
     }
 
-    /// Passes on all gossip that comes, for as long as this runs.
-    pub async fn pass_gossip_on(&mut self) {
+    /// Forwards all received gossip until the future is dropped.
+    pub async fn forward_gossip(&mut self) {
         while let Some(event) = self.events.recv().await {
             if let NetworkEvent::Gossip { token, .. } = &event {
                 self.network.pass_on(token.clone());
             }
-            self.passed.push_back(event);
+            self.skipped.push_back(event);
         }
     }
 
@@ -150,7 +150,7 @@ impl Node {
         loop {
             match within("a request", self.events.recv()).await.expect("the network has ended") {
                 NetworkEvent::Request { from, token, bytes } => return (from, token, bytes),
-                other => self.passed.push_back(other),
+                other => self.skipped.push_back(other),
             }
         }
     }
@@ -163,21 +163,21 @@ impl Node {
         .await
     }
 
-    /// Whether any event so far, taken by no wait, is like this.
+    /// Whether any event that has been received but not consumed matches `wanted`.
     pub fn saw(&mut self, wanted: impl Fn(&NetworkEvent) -> bool) -> bool {
         while let Ok(event) = self.events.try_recv() {
-            self.passed.push_back(event);
+            self.skipped.push_back(event);
         }
-        self.passed.iter().any(wanted)
+        self.skipped.iter().any(wanted)
     }
 
-    /// Waits until every event of the network that ends has been read.
+    /// Discards events until the network has stopped and closed the channel.
     pub async fn drained(&mut self) {
         within("the last event", async { while self.events.recv().await.is_some() {} }).await;
     }
 }
 
-/// Validators numbered from 1, each with every earlier one among its peers, all connected.
+/// Starts validators numbered from 1, each dialing all earlier validators, and waits until all are connected.
 pub async fn validators(count: u8) -> Vec<Node> {
     let numbers: Vec<u8> = (1..=count).collect();
     let mut nodes: Vec<Node> = Vec::new();
