@@ -1,4 +1,4 @@
-//! What a quorum signed: a block's votes, its order votes, a round's time-outs.
+//! Quorum certificates (QCs), order certificates and timeout certificates (TCs).
 
 use super::HotStuff;
 use super::faults::Verifier;
@@ -12,16 +12,16 @@ use witan_types::{BlockId, QuorumSignatures, ValidatorIndex};
 /// A HotStuff round; the first is 1. The epoch's base block counts as certified in round 0.
 pub type Round = u64;
 
-/// What kind of statement a signature is on; part of its signing domain.
+/// The kind of a signed statement. It is part of the signing domain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// A leader's proposal: round, block, digest of what justifies it.
+    /// A leader's proposal: round, block, digest of the justifying certificates.
     Proposal = 0,
     /// A vote: round, block.
     Vote = 1,
     /// An order vote: round, block.
     OrderVote = 2,
-    /// A time-out: round, round of the highest quorum certificate held.
+    /// A timeout: round, round of the highest quorum certificate held.
     Timeout = 3,
 }
 
@@ -32,9 +32,9 @@ impl Kind {
     }
 }
 
-/// The most bytes of a [`QuorumCertificate`].
+/// Maximum encoded size of a [`QuorumCertificate`], in bytes.
 pub(super) const MAX_CERTIFICATE_BYTES: usize = 128 + 64 * MAX_VALIDATORS;
-/// The most bytes of a [`TimeoutCertificate`].
+/// Maximum encoded size of a [`TimeoutCertificate`], in bytes.
 pub(super) const MAX_TIMEOUT_CERTIFICATE_BYTES: usize = 2 * MAX_CERTIFICATE_BYTES + 8 * MAX_VALIDATORS;
 
 /// Votes of a quorum for one block in one round: proof that no other block can be certified in that round.
@@ -44,17 +44,17 @@ pub struct QuorumCertificate {
     pub round: Round,
     /// The block.
     pub block: BlockId,
-    /// Who voted. None in round 0.
+    /// The voters and their signatures. Empty in round 0.
     pub signatures: QuorumSignatures,
 }
 
 impl QuorumCertificate {
-    /// The certificate every epoch starts from: round 0, no signatures, believed for the base block alone.
+    /// The initial certificate of an epoch: round 0 with no signatures. It is valid only for the epoch's base block.
     pub fn of_base(block: BlockId) -> QuorumCertificate {
         QuorumCertificate { round: 0, block, signatures: QuorumSignatures::default() }
     }
 
-    /// Checks the signatures. That a certificate of round 0 names the base is for `step` to check.
+    /// Checks the signatures. `step` checks separately that a round-0 certificate names the base block.
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if self.round == 0 {
             let empty = self.signatures == QuorumSignatures::default();
@@ -68,10 +68,10 @@ impl QuorumCertificate {
             let message = Kind::Vote.signing_bytes(verifier.instance, &(round, self.block));
             verifier.check_quorum(&self.signatures, &message, "a quorum certificate")
         };
-        verifier.rules.signed_round(self.round, of)
+        verifier.rules.verify_signed_round(self.round, of)
     }
 
-    /// Checks a certificate that a time-out reports.
+    /// Checks a certificate that a timeout reports.
     pub(super) fn verify_as_highest(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if verifier.rules.checks_highest() { self.verify(verifier) } else { Ok(()) }
     }
@@ -84,7 +84,7 @@ pub struct OrderCertificate {
     pub round: Round,
     /// The block.
     pub block: BlockId,
-    /// Who signed.
+    /// The voters and their signatures.
     pub signatures: QuorumSignatures,
 }
 
@@ -98,18 +98,18 @@ impl OrderCertificate {
     }
 }
 
-/// Time-outs of a quorum in one round: permission to enter the next one without its quorum certificate. It carries
-/// the highest quorum certificate of its signers, so that whoever holds it can go on (Jolteon, figure 2).
+/// A quorum's timeouts for one round, which allow members to enter the next round without a QC. The certificate carries
+/// the highest QC of its signers, so that the next leader knows which block to extend (Jolteon, figure 2).
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct TimeoutCertificate {
-    /// The round given up.
+    /// The round that timed out.
     pub round: Round,
-    /// The highest quorum certificate among its signers'.
+    /// The highest quorum certificate that any signer reported.
     pub high_qc: QuorumCertificate,
     /// The round of each signer's highest quorum certificate, in the order of the signers.
     #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
     pub high_rounds: Vec<Round>,
-    /// Who signed `(round, its high round)`.
+    /// Each signer's signature on `round` and its own entry in `high_rounds`.
     pub signatures: QuorumSignatures,
 }
 

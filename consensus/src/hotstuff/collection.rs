@@ -16,7 +16,7 @@ impl HotStuff {
     pub(super) fn send_signed(&mut self, message: &Message) {
         let recipients = match message {
             _ if !self.fanout.collects() => None,
-            // The next leader collects too, so that a proposer cannot make it late by withholding the certificate.
+            // The next leader also collects votes, so that the proposer cannot delay it by withholding the QC.
             Message::Vote(vote) => {
                 self.recipients(vote, self.leader_above(vote.block, vote.round.saturating_add(1)))
             }
@@ -24,7 +24,7 @@ impl HotStuff {
             _ => None,
         };
         if self.fanout.collects() {
-            // The collector gets the full delay before the fallback.
+            // Restart the resend timer, so that the collector has a full period before the vote is broadcast.
             self.running.resend = None;
         }
         let recipients = recipients.unwrap_or_else(|| vec![To::All]);
@@ -35,7 +35,7 @@ impl HotStuff {
         Some(self.fanout.of_vote(self.tree.place(vote.block)?.proposer, second))
     }
 
-    /// Broadcasts the open votes, and asks for a certificate that a collector may have withheld.
+    /// Retransmits pending messages to all members, and asks neighbours for certificates that a collector may withhold.
     pub(super) fn fall_back(&mut self) {
         let sent = self.out.send.len();
         self.resend(To::All);
@@ -43,12 +43,12 @@ impl HotStuff {
             self.backoff.on_retransmission();
         }
         for member in self.fanout.neighbours() {
-            self.greet(To::One(member));
+            self.request_catch_up(To::One(member));
         }
     }
 
-    /// Broadcasts a certificate that was just formed for `block`, if this member is its collector. It need not wait for
-    /// the disk, because a member counts its own vote only once that is durable.
+    /// Broadcasts a newly formed certificate for `block`, if this member is the collector. The message need not wait
+    /// for an fsync, because a member counts its own vote only once the vote is durable.
     pub(super) fn announce(&mut self, block: BlockId, order: Option<&OrderCertificate>) {
         let Some(place) = self.tree.place(block) else { return };
         for to in self.fanout.of_certificate(place.proposer) {

@@ -1,4 +1,4 @@
-//! The rules as the engine asks them, and the mistakes that tests plant in them to prove that they would be found.
+//! The engine's wrapper around the safety rules, where mutation tests plant faults.
 
 use super::certificate::{QuorumCertificate, Round};
 use super::message::Message;
@@ -9,37 +9,37 @@ use crate::planted::Planted;
 use crate::tree::{Place, ascending};
 use witan_types::{BlockId, Height};
 
-/// A mistake planted at construction, by tests alone: each breaks agreement or progress, and a test that lets it live is
-/// too weak.
+/// A deliberate bug for mutation tests, chosen when the engine is opened. Each fault breaks safety or liveness, so the
+/// tests must detect it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// An order vote leaves without its promise on disk: after a crash the validator reports a lower certificate.
+    /// An order vote is sent without persisting the lock, so after a crash the validator reports a lower QC.
     OrderVoteWithoutLock,
-    /// An order vote is cast for a block of a round that the validator gave up.
+    /// An order vote is cast for a round in which the validator has timed out.
     OrderVoteAfterTimeout,
-    /// A vote is cast for a proposal that extends less than its time-out certificate reports.
+    /// A vote is cast for a proposal whose parent is below the highest QC in its timeout certificate.
     TimeoutMaximumIgnored,
     /// A certified child makes its parent final across a gap of rounds.
     CommitAcrossGap,
-    /// A vote leaves without being on disk: after a crash the validator votes again in its round.
+    /// A vote is sent without being persisted, so after a crash the validator votes again in the same round.
     VoteWithoutRecord,
-    /// A second vote is cast in a round after a crash: one round too few is remembered.
+    /// The last voted round is restored one too low, so after a crash the validator votes again in the same round.
     VoteTwice,
-    /// A time-out reports less than the certificate that an order vote promised to report.
+    /// A timeout reports a QC below the validator's lock.
     TimeoutBelowLock,
-    /// The round of a quorum certificate is not part of what its votes signed.
+    /// A QC is accepted although its votes were signed for an earlier round.
     RoundUnbound,
-    /// The certificate that a time-out reports is not checked, neither in it nor in a time-out certificate.
+    /// The highest QC in a timeout or a timeout certificate is not verified.
     HighestUnchecked,
-    /// A message's round is believed whatever its certificates open.
+    /// A proposal or timeout is accepted although its certificates do not justify its round.
     GroundsUnchecked,
-    /// A time-out certificate opens a round and tells nothing of the block to extend.
+    /// A timeout certificate advances the round, but its highest QC is not adopted.
     HighestNotLearnt,
-    /// A proposal that extends an older round is not voted for, whatever its time-out certificate proves.
+    /// A proposal that extends a block from before the previous round gets no vote, even if its TC justifies it.
     TimeoutCertificateIgnored,
-    /// Ancestors of a final block are handed out newest first.
+    /// The ancestors of a final block are emitted newest first.
     NewestFirst,
-    /// A final block is handed out again with its descendants.
+    /// A decided block is emitted again with its descendants.
     DecidedAgain,
     /// A remote signer is asked before the statement's record is durable.
     SignsBeforeDurable,
@@ -49,11 +49,11 @@ pub enum PlantedFault {
     CountsBlank,
 }
 
-/// [`rules`], unless a fault is planted.
+/// Applies [`rules`], altered by the planted fault if there is one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SafetyRules(pub(super) Planted<PlantedFault>);
 
-/// What messages of this engine are verified against.
+/// The context for stateless verification of HotStuff messages.
 pub(super) type Verifier<'a> = crate::verify::Verifier<'a, SafetyRules>;
 
 impl SafetyRules {
@@ -73,8 +73,8 @@ impl SafetyRules {
         rules::may_vote(promises, round, justify, timeout)
     }
 
-    /// What is remembered of a state that was on disk.
-    pub(super) fn remembered(&self, mut state: SafetyState) -> SafetyState {
+    /// The safety state to resume from after a restart: the logged state, unless a fault is planted.
+    pub(super) fn restored_state(&self, mut state: SafetyState) -> SafetyState {
         if self.0.is(PlantedFault::VoteTwice) {
             state.promises.last_voted_round = state.promises.last_voted_round.saturating_sub(1);
         }
@@ -85,16 +85,16 @@ impl SafetyRules {
         self.0.is(PlantedFault::OrderVoteAfterTimeout) || rules::may_order_vote(promises, round)
     }
 
-    /// Whether what is said goes to disk first.
-    pub(super) fn is_saved(&self, said: &Message) -> bool {
-        match said {
+    /// Whether a signed message is persisted before it is sent.
+    pub(super) fn is_saved(&self, message: &Message) -> bool {
+        match message {
             Message::Vote(_) => !self.0.is(PlantedFault::VoteWithoutRecord),
             Message::OrderVote(_) => !self.0.is(PlantedFault::OrderVoteWithoutLock),
             _ => true,
         }
     }
 
-    /// The certificate that a time-out of the current round reports.
+    /// The certificate that a timeout of the current round reports.
     pub(super) fn reported(&self, state: &SafetyState, base: BlockId) -> QuorumCertificate {
         if self.0.is(PlantedFault::TimeoutBelowLock) && state.opening_tc().is_some() {
             QuorumCertificate::of_base(base)
@@ -115,8 +115,8 @@ impl SafetyRules {
         rules::may_time_out(&Promises { one_chain_round, ..*promises }, round, high_qc_round, tc_round)
     }
 
-    /// Whether a certificate's signatures are on `round`, by a check of any one round.
-    pub(super) fn signed_round(
+    /// Verifies a QC's signatures for `round` with `check`. The `RoundUnbound` fault also accepts earlier rounds.
+    pub(super) fn verify_signed_round(
         &self,
         round: Round,
         check: impl Fn(Round) -> Result<(), Rejected>,
@@ -129,7 +129,7 @@ impl SafetyRules {
         !self.0.is(PlantedFault::HighestUnchecked)
     }
 
-    pub(super) fn checks_grounds(&self) -> bool {
+    pub(super) fn checks_round_entry(&self) -> bool {
         !self.0.is(PlantedFault::GroundsUnchecked)
     }
 
@@ -137,8 +137,8 @@ impl SafetyRules {
         !self.0.is(PlantedFault::HighestNotLearnt)
     }
 
-    /// What is handed out of a path from a final block down to the last one `decided`.
-    pub(super) fn handed_out(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
+    /// The blocks to emit, oldest first. `path` descends from a final block to the child of `decided`.
+    pub(super) fn blocks_to_emit(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
         let mut places = ascending(path, emitted);
         if self.0.is(PlantedFault::NewestFirst) {
             places.reverse();

@@ -1,4 +1,4 @@
-//! What members tell each other, and the stateless judgement of it.
+//! HotStuff's messages and their stateless verification.
 
 use super::certificate::{
     Kind, MAX_CERTIFICATE_BYTES, MAX_TIMEOUT_CERTIFICATE_BYTES, OrderCertificate, QuorumCertificate, Round,
@@ -20,32 +20,32 @@ use witan_types::{Block, BlockId, Hash, Height, SecretKey, Signature, ValidatorI
 pub enum Message {
     /// The leader's block for a round.
     Proposal(Proposal),
-    /// "This block is well made and extends what it must."
+    /// A vote for a block that is valid and satisfies the voting rule.
     Vote(Vote),
-    /// "I hold the quorum certificate of this block and will never help to go on from below it."
+    /// A vote to finalize a certified block. The sender locks on the block's QC, and never reports a lower QC again.
     OrderVote(Vote),
-    /// "I give this round up."
+    /// The sender has timed out and no longer votes in the round.
     Timeout(Timeout),
-    /// What a member that fell behind needs to follow.
+    /// Certificates for a lagging member, or newly formed by a collector.
     Certificates(Certificates),
-    /// "This is how far I am": said after a start, answered by whoever is further.
+    /// The sender's progress, sent at startup and when it may be lagging. Peers that are ahead reply with certificates.
     Hello(Hello),
     /// Asks for a certified block and its ancestors.
     Fetch(Fetch),
-    /// The answer.
+    /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The other answer: not held. The sender's tree starts at this height.
+    /// The reply to a fetch for a block that the sender does not hold, with the sender's stable height.
     Gone(Height),
 }
 
-/// A block with what allows its leader to propose it.
+/// A leader's block, with the certificates that justify it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Proposal {
     /// The block; its tag is the round.
     pub block: Arc<Block>,
     /// The parent's certificate.
     pub justify: QuorumCertificate,
-    /// The time-out certificate of the round before, unless `justify` is of that round.
+    /// The previous round's timeout certificate. `None` if `justify` is from the previous round.
     pub tc: Option<TimeoutCertificate>,
     /// The leader's signature on round, block, `justify` and `tc`.
     pub signature: Signature,
@@ -91,7 +91,7 @@ impl Proposal {
         if header.parent != self.justify.block || self.justify.round >= round {
             return Err(Rejected::Inconsistent("a proposal that its certificate does not justify"));
         }
-        verify_grounds(verifier, round, &self.justify, self.tc.as_ref())?;
+        verify_round_entry(verifier, round, &self.justify, self.tc.as_ref())?;
         verifier.check_signature(
             from,
             &self.signing_bytes(verifier.instance, header.id()),
@@ -113,14 +113,14 @@ pub(super) fn proposal_bytes(
     Kind::Proposal.signing_bytes(instance, &(round, id, grounds))
 }
 
-/// A vote or an order vote, by the kind of message it stands in. Its author is the sender.
+/// A vote or an order vote, depending on the enclosing [`Message`] variant. Its author is the sender.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Vote {
     /// The block's round.
     pub round: Round,
     /// The block.
     pub block: BlockId,
-    /// The author's signature on both.
+    /// The author's signature on `(round, block)`.
     pub signature: Signature,
 }
 
@@ -135,21 +135,21 @@ impl Vote {
     }
 }
 
-/// A time-out. Its author is the sender.
+/// A member's statement that it has timed out in a round. Its author is the sender.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Timeout {
-    /// The round given up.
+    /// The round that timed out.
     pub round: Round,
     /// The author's highest quorum certificate.
     pub high_qc: QuorumCertificate,
-    /// The time-out certificate of the round before, unless `high_qc` is of that round.
+    /// The previous round's timeout certificate. `None` if `high_qc` is from the previous round.
     pub tc: Option<TimeoutCertificate>,
     /// The author's signature on `(round, high_qc.round)`.
     pub signature: Signature,
 }
 
 impl Timeout {
-    /// Makes and signs a time-out.
+    /// Makes and signs a timeout.
     pub fn sign(
         instance: &Instance,
         key: &SecretKey,
@@ -165,7 +165,7 @@ impl Timeout {
         if self.high_qc.round >= self.round {
             return Err(Rejected::Inconsistent("a timeout for a round that is already certified"));
         }
-        verify_grounds(verifier, self.round, &self.high_qc, self.tc.as_ref())?;
+        verify_round_entry(verifier, self.round, &self.high_qc, self.tc.as_ref())?;
         let message = Kind::Timeout.signing_bytes(verifier.instance, &(self.round, self.high_qc.round));
         verifier.check_signature(from, &message, &self.signature)?;
         self.high_qc.verify_as_highest(verifier)?;
@@ -178,7 +178,7 @@ impl Timeout {
 pub struct Certificates {
     /// The highest quorum certificate.
     pub high_qc: QuorumCertificate,
-    /// The highest time-out certificate, if it is above `high_qc`.
+    /// The highest timeout certificate, if it is above `high_qc`.
     pub tc: Option<TimeoutCertificate>,
     /// The newest order certificate.
     pub order: Option<OrderCertificate>,
@@ -192,12 +192,12 @@ impl Certificates {
     }
 }
 
-/// How far a member is. A hint: nothing rests on it.
+/// A member's progress. It is only a hint for catching up, and safety does not depend on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Hello {
-    /// The round it is in.
+    /// The sender's current round.
     pub round: Round,
-    /// The height it has decided.
+    /// The sender's decided height.
     pub decided: Height,
 }
 
@@ -207,7 +207,7 @@ impl Wire for Message {
 }
 
 impl Message {
-    /// Judges everything that can be judged without state.
+    /// Runs all checks that need no engine state.
     pub(super) fn verify(&self, verifier: &Verifier<'_>, from: ValidatorIndex) -> Result<(), Rejected> {
         if verifier.committee.key(from).is_none() {
             return Err(Rejected::NotAMember(from));
@@ -223,7 +223,7 @@ impl Message {
         }
     }
 
-    /// The blocks it carries.
+    /// The blocks that the message carries.
     pub(super) fn blocks(&self) -> Vec<&Arc<Block>> {
         match self {
             Message::Proposal(proposal) => vec![&proposal.block],
@@ -239,7 +239,7 @@ impl Message {
     }
 }
 
-/// A block of this chain, in a round that has a leader.
+/// Checks that a block belongs to this instance and is not from round 0, which has no leader.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag == 0 {
         return Err(Rejected::Inconsistent("a block at height 0"));
@@ -247,8 +247,8 @@ fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     check_block(instance, block)
 }
 
-/// Whether being in `round` is proven: by the quorum certificate of the round before, else by its time-out certificate.
-fn verify_grounds(
+/// Checks that entering `round` is justified by the previous round's QC or, failing that, by its TC.
+fn verify_round_entry(
     verifier: &Verifier<'_>,
     round: Round,
     high_qc: &QuorumCertificate,
@@ -258,7 +258,7 @@ fn verify_grounds(
         None => follows(round, high_qc.round),
         Some(tc) => !follows(round, high_qc.round) && follows(round, tc.round),
     };
-    if proven || !verifier.rules.checks_grounds() {
+    if proven || !verifier.rules.checks_round_entry() {
         Ok(())
     } else {
         Err(Rejected::Inconsistent("a round that its certificates do not justify"))

@@ -119,8 +119,8 @@ use crate::statement::{Settled, Statement};
 use crate::tree::{Kept, Place, Tree};
 use crate::verify::Accused;
 use faults::{SafetyRules, Verifier};
-use pacemaker::Running;
-use reputation::Past;
+use pacemaker::RunningTimers;
+use reputation::ProposerHistory;
 use rules::Link;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -131,13 +131,13 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// A proposal of the current round, until the round ends.
+/// A proposal for the current round, buffered until the round ends.
 #[derive(Clone, Debug)]
-struct Held {
+struct BufferedProposal {
     from: ValidatorIndex,
     id: BlockId,
     proposal: Proposal,
-    asked: bool,
+    validation_requested: bool,
     verdict: Option<Verdict>,
 }
 
@@ -147,28 +147,28 @@ pub struct HotStuff {
     setup: Setup,
     base: BlockId,
     rules: SafetyRules,
-    /// What was signed; `unsaved` if it changed since its last record, which is at `saved`.
+    /// The safety state. `saved` is its latest log record, and `unsaved` is set when this step must write a new record.
     state: SafetyState,
     unsaved: bool,
     saved: Option<Seq>,
     next_seq: Seq,
-    /// Own messages, each with the record it rests on: they count once that is durable.
+    /// This member's own messages, each with the log record that must be durable before the message is counted.
     own: VecDeque<(Seq, Message)>,
-    /// Own messages of this step, whose record is written at its end.
+    /// The messages signed in this step. They move to `own` when the safety record is written at the end of the step.
     own_unsaved: Vec<Message>,
     blanks: Blanks<Kind>,
     tree: Tree,
-    past: Past,
+    history: ProposerHistory,
     decided: Place,
-    /// The highest block handed out as decided, or durable before the start.
+    /// The highest height that was emitted as decided, or was already durable in the ledger at startup.
     emitted: Height,
     entered: Round,
-    /// One of each member that may lead the round, at most: who does is known once its parent is here.
-    held: Vec<Held>,
+    /// At most one proposal per leader candidate: the leader is known only once the proposal's parent has arrived.
+    held: Vec<BufferedProposal>,
     votes: Votes,
     order_votes: Votes,
     timeouts: Timeouts,
-    /// The first proposal seen of each round in the window and author.
+    /// The first proposal seen per round and author within the round window, kept to detect equivocation.
     proposals: BTreeMap<(Round, ValidatorIndex), (BlockId, Signed)>,
     accused: Accused,
     doubts: Doubts,
@@ -176,7 +176,7 @@ pub struct HotStuff {
     backoff: Backoff,
     slow_leaders: slow_leaders::SlowLeaders,
     sync: Sync,
-    running: Running,
+    running: RunningTimers,
     pending: bool,
     wanted: Option<crate::engine::Turn>,
     now: Tick,
@@ -237,8 +237,8 @@ impl Engine for HotStuff {
             Input::Durable(seq) => self.on_durable(seq),
             Input::Stable(sealed) => self.on_stable(&sealed),
             Input::Pending(pending) => self.pending = pending,
-            Input::Ahead(member) => self.greet(To::One(member)),
-            Input::Leaving => {} // Its turn is a round long.
+            Input::Ahead(member) => self.request_catch_up(To::One(member)),
+            Input::Leaving => {} // No handover is needed: leaders rotate every round.
             Input::Collectors(collectors) => {
                 for member in self.fanout.set_collectors(collectors) {
                     self.resend(To::One(member));
@@ -281,7 +281,7 @@ impl Engine for HotStuff {
 }
 
 impl HotStuff {
-    /// Like [`Engine::open`], with a mistake planted: for tests of the tests.
+    /// Like [`Engine::open`], with a planted fault for mutation tests.
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn open_with_fault(
         setup: Setup,
@@ -291,10 +291,10 @@ impl HotStuff {
         HotStuff::start(setup, records, SafetyRules(Planted::one(fault)))
     }
 
-    /// Like [`Engine::verify`], with a mistake planted: for tests of the tests.
+    /// Like [`Engine::verify`], with a planted fault for mutation tests.
     ///
     /// # Errors
-    /// As there.
+    /// The same as [`Engine::verify`].
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn verify_with_fault(
         instance: &Instance,
@@ -323,7 +323,7 @@ impl HotStuff {
         let base = setup.base.id();
         let tree = Tree::new(&setup.stable, base);
         let decided = tree.root();
-        let past = Past::new(&setup.committee, &setup.proposers);
+        let history = ProposerHistory::new(&setup.committee, &setup.proposers);
         let mut engine = HotStuff {
             base,
             rules,
@@ -335,7 +335,7 @@ impl HotStuff {
             blanks: Blanks::default(),
             own_unsaved: Vec::new(),
             tree,
-            past,
+            history,
             decided,
             emitted: setup.durable,
             entered: 0,
@@ -350,7 +350,7 @@ impl HotStuff {
             backoff: Backoff::default(),
             slow_leaders: slow_leaders::SlowLeaders::default(),
             sync: Sync::default(),
-            running: Running::default(),
+            running: RunningTimers::default(),
             pending: false,
             wanted: None,
             now: Tick::default(),
@@ -358,18 +358,18 @@ impl HotStuff {
             setup,
         };
         engine.restore(records);
-        engine.greet(To::All);
+        engine.request_catch_up(To::All);
         engine.resend(To::All);
         let outputs = engine.settle();
         (engine, outputs)
     }
 
-    /// Takes up what the records tell. What was signed is durable, so it counts at once.
+    /// Replays the consensus log. The restored votes and timeout are already durable, so they are counted at once.
     fn restore(&mut self, records: Vec<(Seq, Record)>) {
         for (seq, record) in records {
             match record {
                 Record::Safety(state) => {
-                    self.state = self.rules.remembered(*state);
+                    self.state = self.rules.restored_state(*state);
                     self.saved = Some(seq);
                 }
                 Record::Block(block) => self.sync.fetching.adopt(block.id(), Kept { block, seq: Some(seq) }),
@@ -386,7 +386,7 @@ impl HotStuff {
         own.into_iter().flatten().for_each(|message| self.count_own(message));
     }
 
-    /// Draws every conclusion from what the step changed, and hands out what it said.
+    /// Ends a step: takes every action that the new state enables, and returns the accumulated outputs.
     fn settle(&mut self) -> Outputs<HotStuff> {
         self.attach();
         self.enter_round();
@@ -416,8 +416,8 @@ impl HotStuff {
         }
     }
 
-    /// Whether a certificate that verified is also one of this epoch's chain: round 0 belongs to the base alone.
-    fn is_grounded(&self, qc: &QuorumCertificate) -> bool {
+    /// Completes stateless verification: a round-0 QC has no signatures, so it must name this epoch's base block.
+    fn matches_base(&self, qc: &QuorumCertificate) -> bool {
         qc.round != 0 || qc.block == self.base
     }
 
@@ -427,7 +427,7 @@ impl HotStuff {
         }
     }
 
-    /// Whoever learns of a round only by its time-out certificate learns the highest block to extend with it.
+    /// Adopts a TC and the QC inside it, so that a member that enters a round by TC also learns which block to extend.
     fn on_tc(&mut self, tc: TimeoutCertificate) {
         if self.rules.learns_highest() {
             self.on_qc(tc.high_qc.clone());
@@ -445,8 +445,8 @@ impl HotStuff {
 
     fn on_certificates(&mut self, certificates: Certificates) {
         let Certificates { high_qc, tc, order } = certificates;
-        let tc_is_grounded = tc.as_ref().is_none_or(|tc| self.is_grounded(&tc.high_qc));
-        if self.is_grounded(&high_qc) && tc_is_grounded {
+        let tc_matches_base = tc.as_ref().is_none_or(|tc| self.matches_base(&tc.high_qc));
+        if self.matches_base(&high_qc) && tc_matches_base {
             self.on_qc(high_qc);
             if let Some(tc) = tc {
                 self.on_tc(tc);
@@ -457,7 +457,7 @@ impl HotStuff {
         }
     }
 
-    /// Leaves behind what belonged to an earlier round.
+    /// If the round has advanced, records how the previous leader performed and discards the state of old rounds.
     fn enter_round(&mut self) {
         let round = self.state.round();
         if round != self.entered {
@@ -483,7 +483,7 @@ impl HotStuff {
         }
     }
 
-    /// Decides what certificates prove final: by order votes (AIP-89), or by two chained certificates.
+    /// Decides the blocks that are final, either by an order certificate (AIP-89) or by the two-chain rule.
     fn advance_decided(&mut self) {
         if let Some(order) = self.state.order.as_ref().filter(|order| order.round > self.decided.tag) {
             self.decide(order.block);
@@ -498,14 +498,14 @@ impl HotStuff {
         }
     }
 
-    /// Hands out a final block and its ancestors, oldest first, each once.
+    /// Emits a final block and its ancestors as decided, oldest first and each only once.
     fn decide(&mut self, id: BlockId) {
         let path = self.tree.path_down(id, self.decided.height);
         let (Some(newest), Some(oldest)) = (path.first(), path.last()) else { return };
         if oldest.parent != self.decided.id {
-            return; // Two final blocks at one height: more than f members lied, and nothing here can mend that.
+            return; // Conflicting final blocks: more than f members are Byzantine, and the engine cannot recover.
         }
-        for place in self.rules.handed_out(&path, self.decided, self.emitted) {
+        for place in self.rules.blocks_to_emit(&path, self.decided, self.emitted) {
             self.out.decided.extend(self.tree.get(place.id).map(|kept| Arc::clone(&kept.block)));
         }
         self.decided = *newest;
@@ -518,7 +518,7 @@ impl HotStuff {
         if header.height <= self.tree.root().height || (!is_ahead && self.tree.place(id).is_none()) {
             return;
         }
-        self.past.push(header, self.tree.root().id);
+        self.history.push(header, self.tree.root().id);
         self.tree.reroot(header, id);
         if is_ahead {
             self.decided = self.tree.root();
@@ -530,9 +530,9 @@ impl HotStuff {
         self.out.truncate = self.saved.map(|saved| oldest_block.map_or(saved, |oldest| oldest.min(saved)));
     }
 
-    /// Says what was just signed, and counts it once the state that holds it is durable.
-    fn promise(&mut self, kind: Kind, message: Message) {
-        self.note_blank(kind);
+    /// Sends a newly signed message, and counts it locally once the safety record that contains it is durable.
+    fn persist_and_send(&mut self, kind: Kind, message: Message) {
+        self.queue_for_signer(kind);
         self.send_signed(&message);
         if self.rules.is_saved(&message) {
             self.unsaved = true;
@@ -549,8 +549,8 @@ impl HotStuff {
         seq
     }
 
-    /// Writes a block of the tree down, unless it is.
-    fn keep(&mut self, id: BlockId) {
+    /// Writes a block from the tree to the log, unless it is already logged.
+    fn persist_block(&mut self, id: BlockId) {
         if let Some(block) =
             self.tree.get(id).filter(|kept| kept.seq.is_none()).map(|kept| Arc::clone(&kept.block))
         {
@@ -559,7 +559,7 @@ impl HotStuff {
         }
     }
 
-    /// Writes the state down whole, once a step at most.
+    /// Writes the whole safety state to the log if this step signed anything. Called once per step.
     fn save(&mut self) {
         if std::mem::take(&mut self.unsaved) {
             let seq = self.write(Record::Safety(Box::new(self.state.clone())));
@@ -576,7 +576,7 @@ impl HotStuff {
         self.blanks.on_durable(durable);
     }
 
-    /// Names a liar, once for each kind of lie.
+    /// Reports equivocation evidence, at most once per validator and kind of conflict.
     fn accuse(
         &mut self,
         validator: ValidatorIndex,

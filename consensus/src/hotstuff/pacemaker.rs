@@ -1,4 +1,4 @@
-//! Rounds in time: how long to wait, when to say things again.
+//! The pacemaker: round timeouts and retransmission timers.
 
 use super::HotStuff;
 use super::certificate::Round;
@@ -9,11 +9,11 @@ use witan_types::ValidatorIndex;
 /// The engine's timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Gives the round up.
+    /// Times out the round.
     Round(Round),
-    /// Says again what was said in the round.
+    /// Retransmits this member's messages of the round.
     Resend(Round),
-    /// Asks somebody else for missing blocks.
+    /// Requests missing blocks from another member.
     Fetch,
 }
 
@@ -21,12 +21,12 @@ impl witan_types::Wire for Timer {
     const MAX_BYTES: usize = 16;
 }
 
-/// Which timers run.
+/// The timers that are currently running.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Running {
+pub(super) struct RunningTimers {
     /// The round whose timer runs.
     pub(super) round: Option<Round>,
-    /// When that timer was set.
+    /// The time at which the round timer was started.
     since: Tick,
     /// The round whose resend timer runs.
     pub(super) resend: Option<Round>,
@@ -35,8 +35,8 @@ pub(super) struct Running {
 }
 
 impl HotStuff {
-    /// Whether anything waits to be agreed on: the host's work, a block proposed or certified but not decided, or a
-    /// time-out that has not yet become a certificate.
+    /// Whether consensus has work to do: pending work at the host, an undecided block that is proposed or certified, or
+    /// this member's timeout that has not yet led to a TC.
     fn has_work(&self) -> bool {
         let round = self.state.round();
         let certified = self.state.high_qc.round > self.decided.tag;
@@ -45,7 +45,7 @@ impl HotStuff {
         self.pending || certified || proposed || self.state.has_timed_out()
     }
 
-    /// Sets the timers that must run and do not. None runs while there is no work.
+    /// Starts the round and resend timers if they are not running, or stops both if there is no work.
     pub(super) fn run_timers(&mut self) {
         if !self.has_work() {
             self.running.round = None;
@@ -54,14 +54,15 @@ impl HotStuff {
         }
         let round = self.state.round();
         if self.running.round != Some(round) {
-            (self.running.round, self.running.since) = (Some(round), self.now);
-            // The cap on time-outs is safe: only certificates advance rounds, so members are never further apart than a
-            // message.
+            self.running.round = Some(round);
+            self.running.since = self.now;
+            // Capping the timeout preserves liveness: only certificates advance rounds, so one message is enough to
+            // bring a lagging member into the current round.
             let (leader, failures) = (self.leader(round), self.state.consecutive_timeouts());
-            let patience =
+            let timeout =
                 self.doubts.patience(&self.setup, round, (leader, &self.fanout, &self.backoff), failures);
             let limit = self.slow_leaders.limit(&self.setup, round, leader, failures);
-            self.out.timers.push((Timer::Round(round), limit.map_or(patience, |limit| limit.min(patience))));
+            self.out.timers.push((Timer::Round(round), limit.map_or(timeout, |limit| limit.min(timeout))));
         }
         if self.running.resend != Some(round) {
             self.set_resend_timer(round);
@@ -93,7 +94,7 @@ impl HotStuff {
                 self.fall_back();
                 self.set_resend_timer(round);
             }
-            Timer::Fetch => self.ask_again(),
+            Timer::Fetch => self.retry_fetches(),
             Timer::Round(_) | Timer::Resend(_) => {}
         }
     }

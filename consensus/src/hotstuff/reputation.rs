@@ -1,13 +1,13 @@
-//! Who leads a round: each member in turn, but whoever keeps failing is skipped.
+//! Leader selection: round-robin rotation that skips members that keep failing.
 //!
-//! What counts is the chain that a proposal extends, and nothing else: the members who made none of its last blocks are
-//! skipped, if they are no more than may be faulty. So whoever holds a proposal's parent knows whether its author may lead,
-//! however far it has decided, and no two members that hold it ever differ. One in [`TRIAL_TURNS`] of a member's turns is
-//! its own whatever the chain shows: there a member that came back shows itself, and there all agree on the leader who
-//! agree on nothing else, which is what progress rests on. Safety rests on none of it.
+//! The leader depends only on the round and on the chain that a proposal extends. Members that proposed none of the
+//! chain's recent blocks are skipped, unless there are more than f of them. All members that hold the parent therefore
+//! agree on the leader, whatever their decided height. One in [`TRIAL_TURNS`] of a member's turns is a *trial*, which
+//! it leads regardless of the chain. Trials let a recovered member return, and they ensure liveness, because even
+//! members with different chains agree on a trial's leader. Safety does not depend on leader selection.
 //!
-//! The idea is that of DiemBFT v4 ("State Machine Replication in the Diem Blockchain", 2021, section 4.4), which draws
-//! leaders from who voted in the blocks committed last; here nobody leads less than in turn unless it failed in turn.
+//! The idea is from DiemBFT v4 ("State Machine Replication in the Diem Blockchain", 2021, section 4.4), which draws
+//! leaders from the voters of recently committed blocks. Here a member loses turns only after failing as leader.
 
 use super::HotStuff;
 use super::certificate::Round;
@@ -15,16 +15,16 @@ use crate::engine::PROPOSERS_A_MEMBER;
 use std::collections::VecDeque;
 use witan_types::{BlockId, Committee, Header, SignerSet, ValidatorIndex};
 
-/// One in so many turns of a member is its own, skipped or not. Members have theirs at different times.
+/// One in this many of a member's turns is a trial, which it leads even if it is skipped. Trials are staggered.
 pub const TRIAL_TURNS: u64 = 16;
 
-/// The member whose turn a round is, in a committee of `size`.
+/// The round-robin leader of `round` in a committee of `size`, before any skipping.
 pub fn home_of(round: Round, size: usize) -> ValidatorIndex {
-    place(round, 0, size_of(size))
+    member_after(round, 0, size_of(size))
 }
 
-/// Those who may lead a round, best first: the member whose turn it is, then as many others as may be skipped, beginning
-/// with another one each time.
+/// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes, or none in a
+/// trial. The first substitute changes with each rotation.
 pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = ValidatorIndex> + use<> {
     let size = size_of(committee.size());
     let turn = round / size;
@@ -32,14 +32,14 @@ pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = V
     let others = if is_trial { 0 } else { committee.max_faulty() };
     let nth_other = move |nth: u64| {
         let ahead = turn.wrapping_add(nth).checked_rem(size.saturating_sub(1)).unwrap_or_default();
-        place(round, ahead.saturating_add(1), size)
+        member_after(round, ahead.saturating_add(1), size)
     };
-    std::iter::once(place(round, 0, size)).chain((0..).take(others).map(nth_other))
+    std::iter::once(member_after(round, 0, size)).chain((0..).take(others).map(nth_other))
 }
 
-/// Those who are skipped in rounds that extend a chain made by `proposers`, newest first: who made none of the last
-/// [`PROPOSERS_A_MEMBER`] blocks a member. Nobody, while the epoch is younger; nobody either, if they are more than the
-/// faulty can be, since then it can't be their fault.
+/// The members that proposed none of the last [`PROPOSERS_A_MEMBER`] * n blocks, given the chain's `proposers`, newest
+/// first. The set is empty if the epoch has fewer blocks than that. It is also empty if more than f members qualify,
+/// because they cannot all be faulty.
 pub fn skipped(committee: &Committee, proposers: impl Iterator<Item = ValidatorIndex>) -> SignerSet {
     let span = span_of(committee);
     let (mut active, mut seen) = (SignerSet::default(), 0_usize);
@@ -55,48 +55,48 @@ pub fn skipped(committee: &Committee, proposers: impl Iterator<Item = ValidatorI
     if counts { absent } else { SignerSet::default() }
 }
 
-/// The leader of a round whose block extends a chain made by `proposers`, newest first.
+/// The leader of `round`, given the `proposers` of the chain that the round extends, newest first.
 pub fn leader_of(
     round: Round,
     committee: &Committee,
     proposers: impl Iterator<Item = ValidatorIndex>,
 ) -> ValidatorIndex {
     let skipped = skipped(committee, proposers);
-    let mut able = candidates(round, committee).filter(|candidate| !skipped.contains(*candidate));
-    // In a trial the only candidate leads; else there is one more than can be skipped.
-    able.next().unwrap_or_else(|| home_of(round, committee.size()))
+    let mut eligible = candidates(round, committee).filter(|candidate| !skipped.contains(*candidate));
+    // In a trial the only candidate leads even if skipped. Otherwise at most f of the f + 1 candidates are skipped.
+    eligible.next().unwrap_or_else(|| home_of(round, committee.size()))
 }
 
 fn size_of(size: usize) -> u64 {
     u64::try_from(size).unwrap_or(u64::MAX).max(1)
 }
 
-/// The member so many places after the one whose turn the round is.
-fn place(round: Round, ahead: u64, size: u64) -> ValidatorIndex {
+/// The member `ahead` positions after the round-robin leader of `round`.
+fn member_after(round: Round, ahead: u64, size: u64) -> ValidatorIndex {
     let at = (round % size).saturating_add(ahead) % size;
     ValidatorIndex(u16::try_from(at).unwrap_or_default())
 }
 
-/// How many blocks of a chain are looked at.
+/// The number of recent blocks that leader selection examines.
 fn span_of(committee: &Committee) -> usize {
     committee.size().saturating_mul(PROPOSERS_A_MEMBER)
 }
 
-/// Who made the newest stable block and those below it, newest first: as many as are looked at.
+/// The proposers of the last `span` stable blocks, newest first.
 #[derive(Clone, Debug)]
-pub(super) struct Past {
+pub(super) struct ProposerHistory {
     proposers: VecDeque<ValidatorIndex>,
     span: usize,
 }
 
-impl Past {
-    pub(super) fn new(committee: &Committee, proposers: &[ValidatorIndex]) -> Past {
+impl ProposerHistory {
+    pub(super) fn new(committee: &Committee, proposers: &[ValidatorIndex]) -> ProposerHistory {
         let span = span_of(committee);
-        Past { proposers: proposers.iter().take(span).copied().collect(), span }
+        ProposerHistory { proposers: proposers.iter().take(span).copied().collect(), span }
     }
 
-    /// Takes the next stable block. One that is not the child of the last tells of blocks that this member never saw: it
-    /// goes on as if the epoch were young.
+    /// Records a new stable block. If its parent is not `last`, this member has missed blocks, and the history restarts
+    /// as at the beginning of an epoch.
     pub(super) fn push(&mut self, header: &Header, last: BlockId) {
         if header.parent != last {
             self.proposers.clear();
@@ -107,15 +107,15 @@ impl Past {
 }
 
 impl HotStuff {
-    /// The leader of a round whose block extends `parent`; none, if that is not held.
+    /// The leader of `round` for a block that extends `parent`. `None` if `parent` is not in the tree.
     pub(super) fn leader_above(&self, parent: BlockId, round: Round) -> Option<ValidatorIndex> {
         self.tree.place(parent)?;
         let above = self.tree.path_down(parent, self.tree.root().height);
         let above = above.iter().map(|place| place.proposer);
-        Some(leader_of(round, &self.setup.committee, above.chain(self.past.proposers.iter().copied())))
+        Some(leader_of(round, &self.setup.committee, above.chain(self.history.proposers.iter().copied())))
     }
 
-    /// Who is to lead a round as things stand here: above the highest certified block, or in turn while that is missing.
+    /// The leader of `round` on top of the highest certified block, or the round-robin leader if that block is missing.
     pub(super) fn leader(&self, round: Round) -> ValidatorIndex {
         let leader = self.leader_above(self.state.high_qc.block, round);
         leader.unwrap_or_else(|| home_of(round, self.setup.committee.size()))

@@ -1,7 +1,7 @@
-//! The safety predicates of HotStuff, alone: what a validator may sign, and what is final. Everything rests on these
-//! few lines and on the promises being on disk before what they allow leaves.
+//! HotStuff's safety predicates: what a validator may sign, and which blocks are final. Safety depends on these rules,
+//! and on the updated [`Promises`] being durable before a signed message is sent.
 //!
-//! Sources: Jolteon (Gelashvili et al., "Jolteon and Ditto", FC 2022, figure 2) for votes, time-outs and the
+//! Sources: Jolteon (Gelashvili et al., "Jolteon and Ditto", FC 2022, figure 2) for votes, timeouts and the
 //! two-chain rule; AIP-89 of the Aptos project for order votes.
 
 use super::certificate::Round;
@@ -9,23 +9,23 @@ use crate::tree::Place;
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::BlockId;
 
-/// What a validator has promised by signing. Every part only ever grows.
+/// The limits that a validator's past signatures put on its future ones. No field ever decreases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct Promises {
-    /// It votes in no round up to this one again.
+    /// The validator casts no further vote in this round or an earlier one.
     pub last_voted_round: Round,
-    /// It helps no round to end by time-out with a lower certificate than of this round: its lock.
+    /// The lock: every later timeout must report a QC from this round or a higher one.
     pub one_chain_round: Round,
-    /// It casts no order vote for a block of a round up to this one.
+    /// The highest round in which the validator timed out. It casts no order vote for this round or an earlier one.
     pub highest_timeout_round: Round,
 }
 
-/// What the rules read of a time-out certificate.
+/// The fields of a timeout certificate that the voting rule needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimeoutReport {
-    /// The round given up.
+    /// The round that timed out.
     pub round: Round,
-    /// The round of the highest quorum certificate among its signers'.
+    /// The highest QC round that any signer reported.
     pub high_qc_round: Round,
 }
 
@@ -34,9 +34,9 @@ pub fn follows(next: Round, round: Round) -> bool {
     round.checked_add(1) == Some(next)
 }
 
-/// Whether a proposal of `round`, extending a block certified in `justify_round`, may be voted for: once a round, and
-/// only if its parent is certified in the round before, or is at least as high as anything a quorum that gave that
-/// round up had seen (Jolteon, figure 2, "Vote").
+/// Whether a validator may vote for a proposal in `round` whose parent was certified in `justify_round`. It votes at
+/// most once per round. The parent's QC must be from the previous round, or at least as high as the highest QC in the
+/// previous round's timeout certificate (Jolteon, figure 2, "Vote").
 pub fn may_vote(
     promises: &Promises,
     round: Round,
@@ -49,7 +49,7 @@ pub fn may_vote(
     round > promises.last_voted_round && (extends_last_round || extends_highest)
 }
 
-/// What a vote promises.
+/// The promises after a vote: no second vote in `round`, and a lock of at least `justify_round`.
 pub fn after_vote(promises: Promises, round: Round, justify_round: Round) -> Promises {
     Promises {
         last_voted_round: promises.last_voted_round.max(round),
@@ -58,14 +58,14 @@ pub fn after_vote(promises: Promises, round: Round, justify_round: Round) -> Pro
     }
 }
 
-/// Whether an order vote for a block certified in `round` may be cast: not after giving up that round or a later one,
-/// for the time-out may have told a quorum of a lower certificate (AIP-89, "safety rules").
+/// Whether a validator may cast an order vote for a block certified in `round`. It may not after timing out in that
+/// round or a later one, because the timeout may have reported a lower QC (AIP-89, "safety rules").
 pub fn may_order_vote(promises: &Promises, round: Round) -> bool {
     round > promises.highest_timeout_round
 }
 
-/// What an order vote promises: every later time-out reports at least this certificate, so that no quorum can go on
-/// from below it. That it also ends voting up to `round` is defence in depth.
+/// The promises after an order vote: every later timeout reports a QC of at least `round`, so no timeout certificate
+/// can justify extending a lower block. As defence in depth, voting also ends for all rounds up to `round`.
 pub fn after_order_vote(promises: Promises, round: Round) -> Promises {
     Promises {
         last_voted_round: promises.last_voted_round.max(round),
@@ -74,8 +74,9 @@ pub fn after_order_vote(promises: Promises, round: Round) -> Promises {
     }
 }
 
-/// Whether `round` may be given up while reporting `high_qc_round`: only the round one is in by certificate, never
-/// below what was promised (Jolteon, figure 2, "Timeout").
+/// Whether a validator may time out in `round` and report a QC of `high_qc_round`. It must have entered the round by a
+/// QC or TC, must not have voted in a later round, and must not report a QC below its lock (Jolteon, figure 2,
+/// "Timeout").
 pub fn may_time_out(
     promises: &Promises,
     round: Round,
@@ -87,7 +88,7 @@ pub fn may_time_out(
     entered && keeps_lock && round >= promises.last_voted_round
 }
 
-/// What a time-out promises.
+/// The promises after a timeout: no further vote or order vote for rounds up to `round`.
 pub fn after_timeout(promises: Promises, round: Round) -> Promises {
     Promises {
         last_voted_round: promises.last_voted_round.max(round),
@@ -96,14 +97,14 @@ pub fn after_timeout(promises: Promises, round: Round) -> Promises {
     }
 }
 
-/// A block as the commit rule reads it.
+/// The fields of a block that the commit rule needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Link {
-    /// The block.
+    /// The block's id.
     pub id: BlockId,
-    /// Its parent.
+    /// The parent's id.
     pub parent: BlockId,
-    /// Its round.
+    /// The round in which the block was proposed.
     pub round: Round,
 }
 
@@ -113,8 +114,8 @@ impl Link {
     }
 }
 
-/// Whether the certified block `child` makes `parent` final: it is its parent, and their rounds are contiguous
-/// (Jolteon, figure 2, "Commit"). With a gap between them, a quorum may have gone on from another block in between.
+/// The two-chain rule: the certified block `child` finalizes its direct `parent` if their rounds are consecutive
+/// (Jolteon, figure 2, "Commit"). Otherwise a conflicting block may have been certified in a round between them.
 pub fn is_final(parent: &Link, child: &Link) -> bool {
     child.parent == parent.id && follows(child.round, parent.round)
 }

@@ -1,4 +1,4 @@
-//! Statements under a remote key: they are persisted with a blank signature, and sent and counted once it is filled in.
+//! Remote signing. A statement is persisted with a blank signature, and is sent and counted once the signer signs it.
 
 use super::message::proposal_bytes;
 use super::{HotStuff, Kind, Message, PlantedFault, Round, Vote};
@@ -20,7 +20,7 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl HotStuff {
-    /// The last statement of a kind with its round, if it is blank.
+    /// This member's latest statement of `kind` and its round, if the signature is still blank.
     fn blank(&self, kind: Kind) -> Option<(Round, Unsigned)> {
         let (state, instance) = (&self.state, &self.setup.instance);
         match kind {
@@ -48,21 +48,21 @@ impl HotStuff {
         }
     }
 
-    /// An upper bound on the round of a vote's parent, which no record holds. Every later timeout respects it.
+    /// An upper bound on the parent round of `vote`, which is not logged. No later timeout reports a lower QC.
     fn lock_of(&self, vote: &Vote) -> Round {
         let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
         let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);
         self.state.promises.one_chain_round.min(vote.round.saturating_sub(1)).min(reported)
     }
 
-    /// Queues the statement that was just made, if it is blank.
-    pub(super) fn note_blank(&mut self, kind: Kind) {
+    /// Queues the latest statement of `kind` for the signer, if its signature is blank.
+    pub(super) fn queue_for_signer(&mut self, kind: Kind) {
         if let Some((_, statement)) = self.blank(kind) {
             self.blanks.push(kind, statement);
         }
     }
 
-    /// Queues the restored blank statements. The safety rules allow them in the order of round and kind.
+    /// Queues the restored unsigned statements by round and then kind, an order that the safety rules allow.
     pub(super) fn restore_blanks(&mut self) {
         let kinds = [Kind::Proposal, Kind::Vote, Kind::OrderVote, Kind::Timeout];
         let mut blanks: Vec<_> =
@@ -71,14 +71,14 @@ impl HotStuff {
         blanks.into_iter().for_each(|(kind, (_, statement))| self.blanks.push_durable(kind, statement));
     }
 
-    /// Counts an own message whose record is durable, unless it is blank.
+    /// Counts this member's own message, whose record is durable, unless its signature is blank.
     pub(super) fn count_own(&mut self, message: Message) {
         if !is_blank(&message) || self.rules.0.is(PlantedFault::CountsBlank) {
             self.on_message(self.setup.me, message);
         }
     }
 
-    /// Removes the blank messages from a step's output.
+    /// Removes messages with blank signatures from the step's output.
     pub(super) fn withhold_blanks(&mut self) {
         self.out.send.retain(|(_, message)| !is_blank(message) || self.rules.0.is(PlantedFault::SendsBlank));
         if self.rules.0.is(PlantedFault::SignsBeforeDurable) {
@@ -86,7 +86,7 @@ impl HotStuff {
         }
     }
 
-    /// Sends and counts a statement that the signer has signed. A refused one stays blank, and its promise holds.
+    /// Sends and counts a statement that the signer has signed. A refused statement stays unsent but is still binding.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let is_last =
             |engine: &HotStuff, kind| engine.blank(kind).is_some_and(|(_, it)| it.bytes == statement.bytes);
@@ -95,7 +95,7 @@ impl HotStuff {
         else {
             return;
         };
-        // Its record is durable, so it need not wait for later ones.
+        // The statement's record is already durable, so the message need not wait for later records.
         let queued = self.out.send.len();
         self.send_signed(&message);
         self.out.at_once.extend(self.out.send.drain(queued..));

@@ -1,8 +1,9 @@
 //! A shorter timeout for leaders that are much slower than their peers.
 //!
-//! A leader that proposes just before the timeout never fails, yet its one round can outlast all the others together. Each member
-//! therefore averages how long it waits under each leader, and puts an outlier on probation. There the leader either keeps the pace
-//! of the others, or times out and is skipped like any failed one. This is local policy: timing out is always safe.
+//! A leader that proposes just before the timeout never fails, yet its one round can outlast all the others together.
+//! Each member therefore averages how long it waits under each leader, and puts an outlier on probation. There the
+//! leader either keeps the pace of the others, or times out and is skipped like any failed one. This is local policy:
+//! timing out is always safe.
 
 use super::certificate::Round;
 use crate::engine::Setup;
@@ -10,22 +11,22 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use witan_types::ValidatorIndex;
 
-/// A leader is slow if its rounds average this many reference rounds,
+/// A slow leader's average round exceeds this multiple of [`SlowLeaders::reference`].
 const SLOW_FACTOR: u32 = 2;
-/// and more than the base timeout divided by this.
+/// A slow leader's average round also exceeds the base timeout divided by this.
 const SLOW_DIVISOR: u32 = 8;
-/// The timeout on probation, in percent of the reference round,
+/// The timeout of a leader on probation, in percent of [`SlowLeaders::reference`].
 const LIMIT_PERCENT: u32 = 150;
-/// and at least the base timeout divided by this.
+/// The timeout of a leader on probation is at least the base timeout divided by this.
 const LIMIT_DIVISOR: u32 = 32;
-/// A new round weighs one in this many in a leader's average.
+/// A new sample has weight 1 / `SMOOTHING` in a leader's moving average.
 const SMOOTHING: u32 = 8;
-/// One round counts as at most this many thresholds, so that a single stall does not make a leader slow.
+/// Samples are capped at this multiple of the slowness threshold, so one stall does not mark a leader as slow.
 const MAX_SAMPLE_FACTOR: u32 = 4;
 /// A probation lasts this many rotations of the leaders.
 const PROBATION_ROTATIONS: u64 = 256;
 
-/// Each leader's pace, and those on probation.
+/// Each leader's average round time, and the leaders on probation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowLeaders {
     averages: BTreeMap<ValidatorIndex, Duration>,
@@ -34,7 +35,7 @@ pub(super) struct SlowLeaders {
 }
 
 impl SlowLeaders {
-    /// Records that this member waited so long for the certificate of `leader`'s round.
+    /// Records how long this member waited for the QC of `leader`'s round, and puts a slow leader on probation.
     pub(super) fn record(&mut self, setup: &Setup, round: Round, leader: ValidatorIndex, waited: Duration) {
         if self.is_on_probation(leader, round) {
             return;
@@ -45,7 +46,7 @@ impl SlowLeaders {
         let average = self.averages.entry(leader).or_default();
         *average = average.saturating_sub(*average / SMOOTHING).saturating_add(sample / SMOOTHING);
         if waited > threshold && *average > threshold {
-            // The average stays, so one more slow round after the probation renews it.
+            // The average is kept, so a single slow round after the probation starts a new probation.
             let rounds = PROBATION_ROTATIONS.saturating_mul(setup.committee.size() as u64);
             self.probation.retain(|(other, end)| *other != leader && round < *end);
             self.probation.push_back((leader, round.saturating_add(rounds)));
@@ -55,8 +56,8 @@ impl SlowLeaders {
         }
     }
 
-    /// The timeout of a leader on probation. After more than f failed rounds in a row there is none, so liveness does not depend on
-    /// the measurement.
+    /// The shortened timeout, if `leader` is on probation. `None` after more than f consecutive failed rounds, so that
+    /// liveness does not depend on the measurement.
     pub(super) fn limit(
         &self,
         setup: &Setup,
@@ -75,8 +76,8 @@ impl SlowLeaders {
         self.probation.iter().any(|(other, end)| *other == leader && round < *end)
     }
 
-    /// The average of the (f + 1)-th slowest leader. Byzantine members cannot raise it above every honest leader's, and a network
-    /// that is slow as a whole has no slow leader.
+    /// The average round time of the (f + 1)-th slowest leader. Byzantine members cannot raise this value above that of
+    /// the slowest honest leader, and in a uniformly slow network no leader counts as slow.
     fn reference(&self, setup: &Setup) -> Duration {
         let mut averages: Vec<Duration> = self.averages.values().copied().collect();
         averages.sort_unstable_by(|one, other| other.cmp(one));

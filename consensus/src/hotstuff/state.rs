@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! HotStuff's persistent state and log records.
 
 use super::certificate::{
     MAX_CERTIFICATE_BYTES, MAX_TIMEOUT_CERTIFICATE_BYTES, OrderCertificate, QuorumCertificate, Round,
@@ -13,9 +13,9 @@ use witan_types::{Block, BlockId, Signature, Wire};
 /// A record of the consensus log.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Record {
-    /// Everything signed so far; replaces the one before.
+    /// The complete safety state. Supersedes the previous safety record.
     Safety(Box<SafetyState>),
-    /// A block that a vote rests on.
+    /// A block that this member proposed or voted for.
     Block(Arc<Block>),
 }
 
@@ -23,7 +23,7 @@ impl Wire for Record {
     const MAX_BYTES: usize = Block::MAX_BYTES + SafetyState::MAX_BYTES;
 }
 
-/// A proposal without its block, which is on record beside it.
+/// A proposal without its block, which is logged separately as a [`Record::Block`].
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Proposed {
     /// The round.
@@ -32,34 +32,34 @@ pub struct Proposed {
     pub block: BlockId,
     /// The parent's certificate.
     pub justify: QuorumCertificate,
-    /// The time-out certificate, where one was needed.
+    /// The previous round's timeout certificate. `None` if `justify` is from the previous round.
     pub tc: Option<TimeoutCertificate>,
-    /// The signature.
+    /// The leader's signature on the proposal.
     pub signature: Signature,
 }
 
 impl Proposed {
-    /// The parts of `proposal`, whose block is `block`.
+    /// Copies `proposal`, replacing its block with the id `block`.
     pub fn of(proposal: &Proposal, block: BlockId) -> Proposed {
         let Proposal { justify, tc, signature, .. } = proposal.clone();
         Proposed { round: proposal.round(), block, justify, tc, signature }
     }
 
-    /// The proposal again.
+    /// Rebuilds the full proposal from this record and its block.
     pub fn with(&self, block: Arc<Block>) -> Proposal {
         Proposal { block, justify: self.justify.clone(), tc: self.tc.clone(), signature: self.signature }
     }
 }
 
-/// All that a validator has signed and promised, and the certificates that its round and its promises rest on. One
-/// record, written whole: a crash finds all of it or the one before.
+/// A validator's promises and latest signed messages, with the certificates that justify them and its round. The state
+/// is written atomically as one record, so a restart finds either this state or the previous one.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SafetyState {
-    /// What later signatures must respect.
+    /// The limits on what the validator may sign next.
     pub promises: Promises,
     /// The highest quorum certificate known.
     pub high_qc: QuorumCertificate,
-    /// The highest time-out certificate known.
+    /// The highest timeout certificate known.
     pub high_tc: Option<TimeoutCertificate>,
     /// The newest order certificate known.
     pub order: Option<OrderCertificate>,
@@ -69,7 +69,7 @@ pub struct SafetyState {
     pub last_vote: Option<Vote>,
     /// The last order vote cast.
     pub last_order_vote: Option<Vote>,
-    /// The last time-out signed.
+    /// The last timeout signed.
     pub last_timeout: Option<Timeout>,
 }
 
@@ -88,24 +88,24 @@ impl SafetyState {
         }
     }
 
-    /// The current round: the one after the highest that a certificate ended. A clock alone never moves it
-    /// (Jolteon, figure 2, "Advance round").
+    /// The current round: one above the highest QC or TC. A timer alone never advances the round (Jolteon, figure 2,
+    /// "Advance round").
     pub fn round(&self) -> Round {
-        let given_up = self.high_tc.as_ref().map_or(0, |tc| tc.round);
-        self.high_qc.round.max(given_up).saturating_add(1)
+        let tc_round = self.high_tc.as_ref().map_or(0, |tc| tc.round);
+        self.high_qc.round.max(tc_round).saturating_add(1)
     }
 
-    /// The time-out certificate that opened the current round, if its quorum certificate did not.
+    /// The timeout certificate that started the current round. `None` if a QC started the round.
     pub fn opening_tc(&self) -> Option<&TimeoutCertificate> {
         self.high_tc.as_ref().filter(|tc| tc.round > self.high_qc.round)
     }
 
-    /// Rounds given up since the last certified one.
+    /// The number of rounds that have timed out since the highest QC.
     pub fn consecutive_timeouts(&self) -> u64 {
         self.round().saturating_sub(self.high_qc.round).saturating_sub(1)
     }
 
-    /// Whether the current round was given up here.
+    /// Whether this validator has timed out in the current round.
     pub fn has_timed_out(&self) -> bool {
         self.last_timeout.as_ref().is_some_and(|timeout| timeout.round == self.round())
     }

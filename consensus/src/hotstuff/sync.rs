@@ -1,5 +1,4 @@
-//! Staying together: missing blocks are fetched, members that fell behind get certificates, what may be lost is said
-//! again.
+//! Catching up: fetching missing blocks, sending certificates to lagging members, and retransmission.
 
 use super::HotStuff;
 use super::certificate::{QuorumCertificate, Round};
@@ -13,19 +12,19 @@ use crate::tree::Kept;
 use std::sync::Arc;
 use witan_types::{Height, QuorumSignatures, ValidatorIndex};
 
-/// What staying together remembers.
+/// The state of block fetching, and the rate limits on catch-up messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sync {
     pub(super) fetching: Fetching,
-    /// When each member last got certificates, and in which round it last got them because it asked.
-    answered: RateLimit,
-    /// When each member was last asked for certificates.
-    greeted: RateLimit,
+    /// Limits how often each member is sent certificates.
+    catch_up_limit: RateLimit,
+    /// Limits how often each member is asked for certificates.
+    hello_limit: RateLimit,
 }
 
 impl HotStuff {
-    /// Blocks that must be held: the highest certified one, the newest that is final, and the parents of the round's
-    /// proposals.
+    /// The blocks that this member needs: those of the highest QC and order certificate, and the parents of the
+    /// buffered proposals.
     fn goals(&self) -> Vec<Goal> {
         let state = &self.state;
         let goal = |round: Round, block, signatures: &QuorumSignatures, builder| {
@@ -40,12 +39,12 @@ impl HotStuff {
             let justify = &held.proposal.justify;
             goal(justify.round, justify.block, &justify.signatures, Some(held.from))
         });
-        // Parents come first: whoever built on a block surely holds it.
+        // Parents come first, so that they are requested from the proposer, which must hold the block that it extended.
         parents.chain([certified, ordered]).flatten().collect()
     }
 
-    /// Moves the round's proposals among the certified blocks, if they turned out to be needed.
-    pub(super) fn keep_certified_held(&mut self) {
+    /// Takes missing certified blocks from the buffered proposals, which saves fetching them.
+    pub(super) fn adopt_buffered_blocks(&mut self) {
         if self.held.is_empty() {
             return;
         }
@@ -58,16 +57,16 @@ impl HotStuff {
         }
     }
 
-    /// Puts into the tree what reaches it.
+    /// Moves detached blocks into the tree once their parents are in it.
     pub(super) fn attach(&mut self) {
-        self.keep_certified_held();
+        self.adopt_buffered_blocks();
         let behind = self.sync.fetching.attach(&mut self.tree);
         self.out.behind = self.out.behind.max(behind);
     }
 
-    /// Asks for what is missing and was not asked for yet. What was certified in the round that just ended may be on its
-    /// way: votes are small, and often faster than what they are for. It is asked for all the same once somebody builds on it,
-    /// or if the group waits for this member to do so.
+    /// Requests missing blocks that have not been requested yet. The block certified in the previous round may still be
+    /// in transit, because small votes often overtake their block. Its request waits for the fetch timer, unless a
+    /// proposal extends the block or this member leads the current round.
     pub(super) fn fetch_missing(&mut self) {
         let QuorumCertificate { round: certified_in, block: certified, .. } = self.state.high_qc;
         let round = self.state.round();
@@ -75,30 +74,30 @@ impl HotStuff {
             || self.held.iter().any(|held| held.proposal.justify.block == certified);
         let may_be_coming = |block| block == certified && follows(round, certified_in) && !is_needed;
         let goals = self.goals();
-        let questions = self.sync.fetching.ask(&self.tree, self.setup.me, &goals, may_be_coming);
-        self.send_questions(questions);
+        let requests = self.sync.fetching.ask(&self.tree, self.setup.me, &goals, may_be_coming);
+        self.send_fetches(requests);
         if self.sync.fetching.is_waiting() && !self.running.fetch {
             self.running.fetch = true;
             self.out.timers.push((Timer::Fetch, self.setup.base_timeout / 4));
         }
     }
 
-    /// Asks the next member for each block that did not come.
-    pub(super) fn ask_again(&mut self) {
+    /// Requests each block that is still missing from its next holder.
+    pub(super) fn retry_fetches(&mut self) {
         self.running.fetch = false;
         let goals = self.goals();
-        let questions = self.sync.fetching.ask_again(&self.tree, self.setup.me, &goals);
-        self.send_questions(questions);
+        let requests = self.sync.fetching.ask_again(&self.tree, self.setup.me, &goals);
+        self.send_fetches(requests);
     }
 
-    fn send_questions(&mut self, questions: Vec<(ValidatorIndex, Fetch)>) {
-        let messages = questions.into_iter().map(|(holder, fetch)| (To::One(holder), Message::Fetch(fetch)));
+    fn send_fetches(&mut self, requests: Vec<(ValidatorIndex, Fetch)>) {
+        let messages = requests.into_iter().map(|(holder, fetch)| (To::One(holder), Message::Fetch(fetch)));
         self.out.send.extend(messages);
     }
 
     pub(super) fn on_fetch(&mut self, from: ValidatorIndex, fetch: Fetch) {
         let limit = (self.now, self.setup.base_timeout / 16);
-        // Whoever lacks the newest block may lead next, and then all wait for it.
+        // Blocks that are new to the requester bypass the rate limit: it may be the next leader, and delay everyone.
         let newest = self.tree.place(fetch.block).map_or(0, |place| place.height);
         let answer = self.sync.fetching.answer(&self.tree, from, fetch, limit, newest);
         let answer = answer.map(|answer| match answer {
@@ -108,7 +107,8 @@ impl HotStuff {
         self.out.send.extend(answer.map(|answer| (To::One(from), answer)));
     }
 
-    /// A peer's tree starts above what was asked: sealed blocks fill the gap. Its word is a hint, for the host to check.
+    /// A peer no longer holds a requested block. Hints to the host that it should fetch sealed blocks up to `stable`,
+    /// which is the peer's unverified claim.
     pub(super) fn on_gone(&mut self, stable: Height) {
         if self.sync.fetching.is_waiting() && stable > self.decided.height {
             self.out.behind = self.out.behind.max(Some(stable));
@@ -118,38 +118,39 @@ impl HotStuff {
     pub(super) fn on_hello(&mut self, from: ValidatorIndex, hello: Hello) {
         let round = self.state.round();
         if hello.round > round {
-            self.greet(To::One(from));
+            self.request_catch_up(To::One(from));
         } else if hello.round < round || hello.decided < self.decided.height {
-            self.give_certificates(from, round);
+            self.send_certificates(from, round);
         }
     }
 
-    /// Says how far it is, so that whoever is further says what is missing.
-    pub(super) fn greet(&mut self, to: To) {
+    /// Sends a [`Hello`], which peers that are ahead answer with certificates. Rate-limited unless it is a broadcast.
+    pub(super) fn request_catch_up(&mut self, to: To) {
         if let To::One(member) = to {
             let (now, gap) = (self.now, self.setup.base_timeout / 2);
-            if member == self.setup.me || !self.sync.greeted.is_due(member, now, gap) {
+            if member == self.setup.me || !self.sync.hello_limit.is_due(member, now, gap) {
                 return;
             }
         }
-        self.say_hello(to);
+        self.send_hello(to);
     }
 
-    /// The same, for those who have a limit of their own.
-    pub(super) fn say_hello(&mut self, to: To) {
+    /// Sends a [`Hello`] without a rate limit. Callers must limit their own rate.
+    pub(super) fn send_hello(&mut self, to: To) {
         let hello = Hello { round: self.state.round(), decided: self.decided.height };
         self.out.send.push((to, Message::Hello(hello)));
     }
 
-    /// Gives a member that is behind the certificates it lacks, at most so often.
-    pub(super) fn answer(&mut self, member: ValidatorIndex) {
-        self.give_certificates(member, 0);
+    /// Sends the highest certificates to a lagging member, at most once per half base timeout.
+    pub(super) fn send_catch_up(&mut self, member: ValidatorIndex) {
+        self.send_certificates(member, 0);
     }
 
-    /// The same for one that asks in `round`: once in each, however fast they go by, for the group may be waiting for it.
-    fn give_certificates(&mut self, member: ValidatorIndex, round: Round) {
+    /// Sends the highest certificates. Each new `round` bypasses the rate limit once, because the group may be waiting
+    /// for `member`. Round 0 never bypasses it.
+    fn send_certificates(&mut self, member: ValidatorIndex, round: Round) {
         let limit = (self.now, self.setup.base_timeout / 2);
-        if member == self.setup.me || self.sync.answered.new_above(member, limit, round).is_none() {
+        if member == self.setup.me || self.sync.catch_up_limit.new_above(member, limit, round).is_none() {
             return;
         }
         let certificates = Certificates {
@@ -160,14 +161,14 @@ impl HotStuff {
         self.out.send.push((To::One(member), Message::Certificates(certificates)));
     }
 
-    /// Says again what was said in this round and may be lost. It is on disk, or goes there before this leaves.
+    /// Retransmits this round's messages and any undecided order vote. The host sends them only once they are durable.
     pub(super) fn resend(&mut self, to: To) {
         let (state, round) = (&self.state, self.state.round());
         let timeout =
             state.last_timeout.clone().filter(|timeout| timeout.round == round).map(Message::Timeout);
         let vote = state.last_vote.clone().filter(|vote| vote.round == round).map(Message::Vote);
         let order_vote = state.last_order_vote.clone().filter(|vote| vote.round > self.decided.tag);
-        // Who has decided answers an order vote that is said again. Who gave the round up may cast none, so it has to ask.
+        // Peers that have decided answer a repeated order vote. Without one (say, after a timeout), ask explicitly.
         let must_ask = order_vote.is_none() && state.high_qc.round > self.decided.tag;
         let proposal = state.last_proposed.as_ref().filter(|last| last.round == round).and_then(|last| {
             let kept = self.tree.get(last.block)?;
@@ -176,7 +177,7 @@ impl HotStuff {
         let again = [proposal, vote, order_vote.map(Message::OrderVote), timeout];
         self.out.send.extend(again.into_iter().flatten().map(|message| (to, message)));
         if must_ask {
-            self.say_hello(to);
+            self.send_hello(to);
         }
     }
 }

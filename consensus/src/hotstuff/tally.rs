@@ -1,22 +1,22 @@
-//! Counting: one signature a signer and round, and the proof against whoever gives two.
+//! Tallies of votes and timeouts. Each signer counts once per round, and conflicting votes are detected.
 
 use super::certificate::{QuorumCertificate, Round, TimeoutCertificate};
 use super::message::{Timeout, Vote};
 use std::collections::BTreeMap;
 use witan_types::{BlockId, QuorumSignatures, Signature, ValidatorIndex};
 
-/// How many rounds before and after the current one are counted. Beyond, votes are dropped: certificates, which
-/// members send again, carry whoever is further behind.
+/// The number of rounds before and after the current round for which votes are counted. Other votes are dropped: a
+/// member that lags further catches up through retransmitted certificates.
 pub const ROUND_WINDOW: Round = 64;
 
-/// What became of a vote.
+/// The result of adding a vote to a tally.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Counted {
-    /// Counted.
+    /// The author's first vote in the round.
     New,
-    /// Counted before: its author may lack something.
-    Again,
-    /// Its author voted for another block in that round.
+    /// A duplicate, which suggests that the author is missing a certificate.
+    Duplicate,
+    /// Equivocation. Holds the author's earlier vote for a different block in the same round.
     Conflicts(Vote),
     /// Too far from the current round.
     OutOfWindow,
@@ -44,23 +44,23 @@ impl Votes {
                 authors.insert(from, vote.clone());
                 Counted::New
             }
-            Some(earlier) if earlier.block == vote.block => Counted::Again,
+            Some(earlier) if earlier.block == vote.block => Counted::Duplicate,
             Some(earlier) => Counted::Conflicts(earlier.clone()),
         }
     }
 
-    fn given_for(&self, round: Round, block: BlockId) -> impl Iterator<Item = (&ValidatorIndex, &Vote)> {
+    fn votes_for(&self, round: Round, block: BlockId) -> impl Iterator<Item = (&ValidatorIndex, &Vote)> {
         self.rounds.get(&round).into_iter().flatten().filter(move |(_, vote)| vote.block == block)
     }
 
-    /// How many gave their signature for a block.
+    /// The number of votes for `block` in `round`.
     pub(super) fn count(&self, round: Round, block: BlockId) -> usize {
-        self.given_for(round, block).count()
+        self.votes_for(round, block).count()
     }
 
-    /// The signatures for a block, if a quorum gave them.
+    /// The signatures for `block` in `round`, if they form a quorum.
     pub(super) fn certify(&self, round: Round, block: BlockId, quorum: usize) -> Option<QuorumSignatures> {
-        let signatures = || self.given_for(round, block).map(|(from, vote)| (*from, vote.signature));
+        let signatures = || self.votes_for(round, block).map(|(from, vote)| (*from, vote.signature));
         (self.count(round, block) >= quorum).then(|| QuorumSignatures::collect(signatures()))
     }
 
@@ -74,35 +74,39 @@ impl Votes {
     }
 }
 
-/// What a time-out's author signed.
+/// The signed fields of a timeout, with the signature.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct GivenUp {
+pub(super) struct SignedTimeout {
     pub(super) round: Round,
     pub(super) high_round: Round,
     pub(super) signature: Signature,
 }
 
-impl From<&Timeout> for GivenUp {
-    fn from(timeout: &Timeout) -> GivenUp {
-        GivenUp { round: timeout.round, high_round: timeout.high_qc.round, signature: timeout.signature }
+impl From<&Timeout> for SignedTimeout {
+    fn from(timeout: &Timeout) -> SignedTimeout {
+        SignedTimeout {
+            round: timeout.round,
+            high_round: timeout.high_qc.round,
+            signature: timeout.signature,
+        }
     }
 }
 
-/// The time-outs of one round, and the highest certificate among theirs.
+/// The timeouts of one round, and the highest QC that they report.
 #[derive(Clone, Debug)]
 struct RoundTimeouts {
     high_qc: QuorumCertificate,
-    authors: BTreeMap<ValidatorIndex, GivenUp>,
+    authors: BTreeMap<ValidatorIndex, SignedTimeout>,
 }
 
-/// Time-outs, by round and author.
+/// Timeouts, by round and author.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timeouts {
     rounds: BTreeMap<Round, RoundTimeouts>,
 }
 
 impl Timeouts {
-    /// Counts a time-out; a second one of its author in that round is ignored. Says whether it was new.
+    /// Counts a timeout. Returns false if it is outside the window or its author is already counted in that round.
     pub(super) fn add(&mut self, current: Round, from: ValidatorIndex, timeout: &Timeout) -> bool {
         if !in_window(timeout.round, current) {
             return false;
@@ -117,29 +121,33 @@ impl Timeouts {
         if timeout.high_qc.round > in_round.high_qc.round {
             in_round.high_qc = timeout.high_qc.clone();
         }
-        in_round.authors.insert(from, GivenUp::from(timeout));
+        in_round.authors.insert(from, SignedTimeout::from(timeout));
         true
     }
 
-    /// Who gave the round up.
+    /// The members that have timed out in `round`.
     pub(super) fn authors(&self, round: Round) -> Vec<ValidatorIndex> {
         self.rounds.get(&round).map_or_else(Vec::new, |in_round| in_round.authors.keys().copied().collect())
     }
 
-    /// The round's certificate, if a quorum gave it up.
+    /// The timeout certificate of `round`, if a quorum has timed out.
     pub(super) fn certify(&self, round: Round, quorum: usize) -> Option<TimeoutCertificate> {
         let in_round = self.rounds.get(&round).filter(|in_round| in_round.authors.len() >= quorum)?;
-        let signatures = in_round.authors.iter().map(|(from, given_up)| (*from, given_up.signature));
+        let signatures = in_round.authors.iter().map(|(from, signed)| (*from, signed.signature));
         Some(TimeoutCertificate {
             round,
             high_qc: in_round.high_qc.clone(),
-            high_rounds: in_round.authors.values().map(|given_up| given_up.high_round).collect(),
+            high_rounds: in_round.authors.values().map(|signed| signed.high_round).collect(),
             signatures: QuorumSignatures::collect(signatures),
         })
     }
 
-    /// The time-outs of `from` in rounds from `round` on.
-    pub(super) fn at_or_above(&self, round: Round, from: ValidatorIndex) -> impl Iterator<Item = &GivenUp> {
+    /// The timeouts that `from` signed in `round` or later.
+    pub(super) fn at_or_above(
+        &self,
+        round: Round,
+        from: ValidatorIndex,
+    ) -> impl Iterator<Item = &SignedTimeout> {
         self.rounds.range(round..).filter_map(move |(_, in_round)| in_round.authors.get(&from))
     }
 

@@ -1,10 +1,10 @@
-//! What is signed: proposals, votes, order votes, time-outs.
+//! Signing and handling of proposals, votes, order votes and timeouts.
 
 use super::certificate::{Kind, OrderCertificate, QuorumCertificate};
 use super::message::{Message, Proposal, Timeout, Vote};
 use super::state::Proposed;
-use super::tally::{Counted, GivenUp, in_window};
-use super::{Held, HotStuff, rules};
+use super::tally::{Counted, SignedTimeout, in_window};
+use super::{BufferedProposal, HotStuff, rules};
 use crate::engine::{Draft, Instance, To, Turn, Verdict};
 use crate::tree::Kept;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ impl HotStuff {
         self.setup.instance
     }
 
-    /// The leader asks for a payload, until it has proposed in its round.
+    /// Requests a payload from the host if this member may propose and has not already made the same request.
     pub(super) fn want_payload(&mut self) {
         let turn = self.turn();
         if turn.is_some() && turn != self.wanted {
@@ -24,8 +24,8 @@ impl HotStuff {
         self.wanted = turn;
     }
 
-    /// What to ask for now: nothing unless it leads the round, has not proposed in it, and holds the block to extend.
-    /// A leader that gave its round up still proposes: those who did not give it up may wait for nothing else.
+    /// The payload request, if this member leads the round, has not yet proposed in it, and holds the parent block. A
+    /// leader proposes even after timing out, because the other members may be waiting only for its proposal.
     fn turn(&self) -> Option<Turn> {
         let (state, round) = (&self.state, self.state.round());
         let has_proposed = state.last_proposed.as_ref().is_some_and(|last| last.round >= round);
@@ -34,7 +34,7 @@ impl HotStuff {
         }
         let parent = self.tree.place(state.high_qc.block)?;
         let ancestors = self.tree.path_down(parent.id, self.decided.height);
-        // Whether no quorum of order votes can be counted on to decide the ancestors without this block.
+        // After a timeout, order votes may not reach a quorum, so the ancestors may need this block to become final.
         let needed =
             state.opening_tc().is_some() || state.high_qc.round <= state.promises.highest_timeout_round;
         Some(Turn {
@@ -51,7 +51,7 @@ impl HotStuff {
         })
     }
 
-    /// Proposes, once a round: that it did is on disk before the proposal leaves.
+    /// Proposes a block, at most once per round. The proposal is durable before it is sent.
     pub(super) fn propose(&mut self, turn: &Turn, draft: Draft) {
         if self.wanted.take_if(|wanted| wanted.is_place_of(turn)).is_none() {
             return;
@@ -61,18 +61,18 @@ impl HotStuff {
         let (justify, tc) = (self.state.high_qc.clone(), self.state.opening_tc().cloned());
         let proposal = Proposal::sign(&self.instance(), &self.setup.key, Arc::clone(&block), justify, tc);
         self.tree.insert(id, Kept { block, seq: None });
-        self.keep(id);
+        self.persist_block(id);
         self.state.last_proposed = Some(Proposed::of(&proposal, id));
         self.unsaved = true;
-        self.note_blank(Kind::Proposal);
+        self.queue_for_signer(Kind::Proposal);
         self.out.send.push((To::All, Message::Proposal(proposal.clone())));
         let (from, verdict) = (self.setup.me, Some(Verdict::Valid));
-        self.held.push(Held { from, id, proposal, asked: true, verdict });
+        self.held.push(BufferedProposal { from, id, proposal, validation_requested: true, verdict });
     }
 
     pub(super) fn on_proposal(&mut self, from: ValidatorIndex, proposal: Proposal) {
-        let tc_is_grounded = proposal.tc.as_ref().is_none_or(|tc| self.is_grounded(&tc.high_qc));
-        if !self.is_grounded(&proposal.justify) || !tc_is_grounded {
+        let tc_matches_base = proposal.tc.as_ref().is_none_or(|tc| self.matches_base(&tc.high_qc));
+        if !self.matches_base(&proposal.justify) || !tc_matches_base {
             return;
         }
         let id = proposal.block.id();
@@ -83,19 +83,25 @@ impl HotStuff {
         self.on_qc(proposal.justify.clone());
         let (round, last_vote) = (self.state.round(), self.state.last_vote.as_ref());
         if proposal.round() < round {
-            // Too late for a vote; but a block that others certified may be just the one that is missing.
+            // Too late to vote, but this may be a certified block that is being fetched.
             self.sync.fetching.offer(id, &proposal.block);
             if !rules::follows(round, proposal.round()) {
-                self.answer(from);
+                self.send_catch_up(from);
             }
         } else if let Some(vote) = last_vote.filter(|vote| (vote.round, vote.block) == (round, id)) {
             let again = Message::Vote(vote.clone());
             self.out.send.push((To::One(from), again));
         } else {
-            self.keep_certified_held();
+            self.adopt_buffered_blocks();
             self.held.retain(|held| held.proposal.round() == round);
             if self.held.iter().all(|held| held.from != from) {
-                self.held.push(Held { from, id, proposal, asked: false, verdict: None });
+                self.held.push(BufferedProposal {
+                    from,
+                    id,
+                    proposal,
+                    validation_requested: false,
+                    verdict: None,
+                });
             }
         }
     }
@@ -120,7 +126,7 @@ impl HotStuff {
         }
     }
 
-    /// Moves the round's proposals on: to the ledger's judgement once their parents are known, then to a vote.
+    /// Requests validation of the buffered proposals whose parents have arrived, and votes if a proposal is valid.
     pub(super) fn consider_proposals(&mut self) {
         let mut held = std::mem::take(&mut self.held);
         held.retain_mut(|held| self.consider(held));
@@ -128,8 +134,8 @@ impl HotStuff {
         self.try_vote();
     }
 
-    /// Asks the ledger about a proposal whose parent is here. False if its author does not lead the round above it.
-    fn consider(&mut self, held: &mut Held) -> bool {
+    /// Requests validation once the proposal's parent has arrived. Returns false if the author is not the leader.
+    fn consider(&mut self, held: &mut BufferedProposal) -> bool {
         let (header, justify) = (&held.proposal.block.header, &held.proposal.justify);
         let Some(parent) = self.tree.place(header.parent) else { return true };
         if self.leader_above(parent.id, held.proposal.round()) != Some(held.from) {
@@ -140,16 +146,16 @@ impl HotStuff {
             && justify.round == parent.tag;
         if !extends {
             held.verdict = Some(Verdict::Never);
-        } else if !std::mem::replace(&mut held.asked, true) {
+        } else if !std::mem::replace(&mut held.validation_requested, true) {
             self.out.validate.push(Arc::clone(&held.proposal.block));
         }
         true
     }
 
-    /// Votes for a proposal of the round, if the rules allow it. The block and the whole state go to disk first.
+    /// Votes for a valid proposal if the safety rules allow it. The block and the safety state are persisted first.
     fn try_vote(&mut self) {
         let (round, promises) = (self.state.round(), self.state.promises);
-        let may_vote = |held: &&Held| {
+        let may_vote = |held: &&BufferedProposal| {
             let (proposal, justify) = (&held.proposal, held.proposal.justify.round);
             held.verdict == Some(Verdict::Valid)
                 && proposal.round() == round
@@ -159,15 +165,15 @@ impl HotStuff {
         let (id, justify) = (held.id, held.proposal.justify.round);
         let block = Arc::clone(&held.proposal.block);
         self.tree.insert(id, Kept { block, seq: None });
-        self.keep(id);
+        self.persist_block(id);
         self.state.promises = rules::after_vote(promises, round, justify);
         let vote = Vote::sign(&self.instance(), &self.setup.key, Kind::Vote, round, id);
         self.state.last_vote = Some(vote.clone());
-        self.promise(Kind::Vote, Message::Vote(vote));
+        self.persist_and_send(Kind::Vote, Message::Vote(vote));
     }
 
-    /// Casts an order vote for the highest certified block, if it is not decided and its round was not given up. The
-    /// promise to report its certificate from now on goes to disk first.
+    /// Casts an order vote for the highest certified block, unless the block is decided or this member has timed out in
+    /// its round or a later one. The raised lock is persisted first.
     pub(super) fn try_order_vote(&mut self) {
         let QuorumCertificate { round, block, .. } = self.state.high_qc;
         let promises = self.state.promises;
@@ -176,14 +182,14 @@ impl HotStuff {
         if has_voted || !undecided || !self.rules.may_order_vote(&promises, round) {
             return;
         }
-        self.keep(block);
+        self.persist_block(block);
         self.state.promises = rules::after_order_vote(promises, round);
         let vote = Vote::sign(&self.instance(), &self.setup.key, Kind::OrderVote, round, block);
         self.state.last_order_vote = Some(vote.clone());
-        self.promise(Kind::OrderVote, Message::OrderVote(vote));
+        self.persist_and_send(Kind::OrderVote, Message::OrderVote(vote));
     }
 
-    /// Gives the current round up, if its certificates are in order. What was said before is only said again.
+    /// Signs a timeout for the current round, at most once and only if the safety rules allow it.
     pub(super) fn time_out(&mut self) {
         let (round, tc) = (self.state.round(), self.state.opening_tc().cloned());
         let (promises, high_qc) = (self.state.promises, self.rules.reported(&self.state, self.base));
@@ -194,13 +200,13 @@ impl HotStuff {
         self.state.promises = rules::after_timeout(promises, round);
         let timeout = Timeout::sign(&self.instance(), &self.setup.key, round, high_qc, tc);
         self.state.last_timeout = Some(timeout.clone());
-        self.promise(Kind::Timeout, Message::Timeout(timeout));
+        self.persist_and_send(Kind::Timeout, Message::Timeout(timeout));
     }
 
     pub(super) fn on_vote(&mut self, from: ValidatorIndex, vote: &Vote) {
         let round = self.state.round();
         let counted = self.votes.add(round, from, vote);
-        self.help_by_vote(from, vote, &counted, vote.round < round);
+        self.detect_lag(from, vote, &counted, vote.round < round);
         match counted {
             Counted::New if vote.round > self.state.high_qc.round => {
                 let quorum = self.setup.committee.quorum();
@@ -213,13 +219,13 @@ impl HotStuff {
             Counted::Conflicts(first) => {
                 self.accuse_votes(from, Kind::Vote, "two votes in a round", &first, vote)
             }
-            Counted::New | Counted::Again | Counted::OutOfWindow => {}
+            Counted::New | Counted::Duplicate | Counted::OutOfWindow => {}
         }
     }
 
     pub(super) fn on_order_vote(&mut self, from: ValidatorIndex, vote: &Vote) {
         let counted = self.order_votes.add(self.state.round(), from, vote);
-        self.help_by_vote(from, vote, &counted, vote.round <= self.decided.tag);
+        self.detect_lag(from, vote, &counted, vote.round <= self.decided.tag);
         match counted {
             Counted::New => {
                 self.check_order_vote(from, vote);
@@ -238,34 +244,34 @@ impl HotStuff {
             Counted::Conflicts(first) => {
                 self.accuse_votes(from, Kind::OrderVote, "two order votes in a round", &first, vote);
             }
-            Counted::Again | Counted::OutOfWindow => {}
+            Counted::Duplicate | Counted::OutOfWindow => {}
         }
     }
 
-    /// A vote also tells how far its author is. One that says an old thing again, or is rounds behind, lacks our
-    /// certificates; one that is rounds ahead has those we lack.
-    fn help_by_vote(&mut self, from: ValidatorIndex, vote: &Vote, counted: &Counted, is_old: bool) {
+    /// Uses a vote to detect lag. An author that repeats a stale vote, or is more than one round behind, is sent this
+    /// member's certificates. An author that is more than one round ahead is asked for its certificates.
+    fn detect_lag(&mut self, from: ValidatorIndex, vote: &Vote, counted: &Counted, is_old: bool) {
         let round = self.state.round();
         if vote.round > round.saturating_add(1) {
-            self.greet(To::One(from));
-        } else if (is_old && *counted == Counted::Again) || vote.round.saturating_add(1) < round {
-            self.answer(from);
+            self.request_catch_up(To::One(from));
+        } else if (is_old && *counted == Counted::Duplicate) || vote.round.saturating_add(1) < round {
+            self.send_catch_up(from);
         }
     }
 
-    /// An order vote says that its author holds the certificate of its round. Once f + 1 say so of a round that is not over
-    /// here, one of them at least is honest, and the votes may be lost that would have told: the last of them is asked, so
-    /// once a round. One alone is often only faster than the votes.
+    /// Requests a QC whose votes may have been lost. An order vote implies that its author holds the round's QC, but a
+    /// single order vote has often just overtaken the votes. So this member waits for f + 1, which include an honest
+    /// member's, and asks only the last sender, which limits requests to one per round.
     fn ask_for_certificate(&mut self, from: ValidatorIndex, vote: &Vote) {
-        let said = self.order_votes.count(vote.round, vote.block);
-        if vote.round >= self.state.round() && said == self.setup.committee.max_faulty().saturating_add(1) {
-            self.say_hello(To::One(from));
+        let voters = self.order_votes.count(vote.round, vote.block);
+        if vote.round >= self.state.round() && voters == self.setup.committee.max_faulty().saturating_add(1) {
+            self.send_hello(To::One(from));
         }
     }
 
     pub(super) fn on_timeout(&mut self, from: ValidatorIndex, timeout: &Timeout) {
-        let tc_is_grounded = timeout.tc.as_ref().is_none_or(|tc| self.is_grounded(&tc.high_qc));
-        if !self.is_grounded(&timeout.high_qc) || !tc_is_grounded {
+        let tc_matches_base = timeout.tc.as_ref().is_none_or(|tc| self.matches_base(&tc.high_qc));
+        if !self.matches_base(&timeout.high_qc) || !tc_matches_base {
             return;
         }
         self.on_qc(timeout.high_qc.clone());
@@ -277,14 +283,14 @@ impl HotStuff {
             self.check_timeout(from, timeout);
         }
         if timeout.round < round {
-            self.answer(from);
+            self.send_catch_up(from);
             return;
         }
         let quorum = self.setup.committee.quorum();
         if let Some(tc) = self.timeouts.certify(round, quorum) {
             self.on_tc(tc);
         } else if self.timeouts.authors(round).len() > self.setup.committee.max_faulty() {
-            // At least one of them is honest: the round is over for it, so waiting longer alone helps nobody.
+            // Join f + 1 timeouts: at least one honest member has timed out, so there is no point in waiting longer.
             self.time_out();
         }
     }
@@ -302,26 +308,27 @@ impl HotStuff {
         self.accuse(from, conflict, part(first), part(second));
     }
 
-    /// No honest member casts an order vote for a round and gives that round or a later one up with a lower
-    /// certificate, in whichever order.
+    /// Detects a lock violation: an order vote for round r, and a timeout in round r or later that reports a QC below
+    /// r. An honest member never signs both, in either order.
     fn check_order_vote(&mut self, from: ValidatorIndex, vote: &Vote) {
-        let lie =
-            self.timeouts.at_or_above(vote.round, from).find(|given_up| given_up.high_round < vote.round);
-        if let Some(given_up) = lie.copied() {
-            self.accuse_broken_lock(from, vote, given_up);
+        let conflicting =
+            self.timeouts.at_or_above(vote.round, from).find(|signed| signed.high_round < vote.round);
+        if let Some(signed) = conflicting.copied() {
+            self.accuse_broken_lock(from, vote, signed);
         }
     }
 
     fn check_timeout(&mut self, from: ValidatorIndex, timeout: &Timeout) {
-        let lie = self.order_votes.up_to(timeout.round, from).find(|vote| timeout.high_qc.round < vote.round);
-        if let Some(vote) = lie.cloned() {
-            self.accuse_broken_lock(from, &vote, GivenUp::from(timeout));
+        let conflicting =
+            self.order_votes.up_to(timeout.round, from).find(|vote| timeout.high_qc.round < vote.round);
+        if let Some(vote) = conflicting.cloned() {
+            self.accuse_broken_lock(from, &vote, SignedTimeout::from(timeout));
         }
     }
 
-    fn accuse_broken_lock(&mut self, from: ValidatorIndex, vote: &Vote, given_up: GivenUp) {
+    fn accuse_broken_lock(&mut self, from: ValidatorIndex, vote: &Vote, signed: SignedTimeout) {
         let instance = self.instance();
-        let GivenUp { round, high_round, signature } = given_up;
+        let SignedTimeout { round, high_round, signature } = signed;
         let first = (vote.signing_bytes(&instance, Kind::OrderVote), vote.signature);
         let second = (Kind::Timeout.signing_bytes(&instance, &(round, high_round)), signature);
         self.accuse(from, "an order vote and a time-out below it", first, second);

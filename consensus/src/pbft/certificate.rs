@@ -1,4 +1,4 @@
-//! What a quorum signed: prepares for a block in a view, commits of it, or the seal that proves it final.
+//! Prepared certificates, and proofs of finality by a quorum's commits or by a seal.
 
 use super::Pbft;
 use super::faults::Verifier;
@@ -8,16 +8,16 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{Header, QuorumSignatures, Seal, SealedHeader, SignerSet, Wire};
 
-/// What kind of statement a signature is on; part of its signing domain.
+/// The kind of a signed statement. It is part of the signing domain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// A prepare: view, height, block. A leader's stands in its pre-prepare.
+    /// A prepare: view, height, block. The leader's prepare is part of its pre-prepare.
     Prepare = 0,
     /// A commit: view, height, block.
     Commit = 1,
-    /// What a member reports when it gives a view up: the next view, its claims.
+    /// A view change: the requested view, the member's claims.
     ViewChange = 2,
-    /// A new view: view, digest of what it rests on.
+    /// A new view: view, digest of its reports and certificates.
     NewView = 3,
 }
 
@@ -28,9 +28,9 @@ impl Kind {
     }
 }
 
-/// The most bytes of a [`PreparedCertificate`].
+/// Maximum encoded size of a [`PreparedCertificate`], in bytes.
 pub(super) const MAX_PREPARED_BYTES: usize = Header::MAX_BYTES + 64 + 64 * MAX_VALIDATORS;
-/// The most bytes of a [`FinalCertificate`].
+/// Maximum encoded size of a [`FinalCertificate`], in bytes.
 pub(super) const MAX_FINAL_BYTES: usize = MAX_PREPARED_BYTES + Seal::MAX_BYTES;
 
 /// Prepares of a quorum for one block in one view: no other block can be prepared at its height in that view.
@@ -38,14 +38,14 @@ pub(super) const MAX_FINAL_BYTES: usize = MAX_PREPARED_BYTES + Seal::MAX_BYTES;
 pub struct PreparedCertificate {
     /// The view.
     pub view: View,
-    /// The block's header: its hash is what was signed, and it names the parent.
+    /// The block's header. The prepares sign its hash, so it also proves the block's parent.
     pub header: Header,
-    /// Who signed.
+    /// The voters and their signatures.
     pub signatures: QuorumSignatures,
 }
 
 impl PreparedCertificate {
-    /// The block as the rules read it.
+    /// The view and block, in the form that the safety rules use.
     pub fn prepared(&self) -> Prepared {
         Prepared { view: self.view, link: link(&self.header) }
     }
@@ -55,23 +55,23 @@ impl PreparedCertificate {
             let message = Kind::Prepare.signing_bytes(verifier.instance, &(view, point(&self.header)));
             verifier.check_quorum(&self.signatures, &message, "a prepared certificate")
         };
-        verifier.rules.signed_view(self.view, of)
+        verifier.rules.verify_signed_view(self.view, of)
     }
 }
 
-/// Why a block is final.
+/// The proof that a block is final.
 #[expect(clippy::large_enum_variant, reason = "a member holds a few of them, never many")]
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Finality {
-    /// It is the block the epoch starts from: believed of that alone.
+    /// The epoch's base block needs no proof. Invalid for any other block.
     Base,
-    /// A quorum committed it in one view.
+    /// A quorum committed the block in one view.
     Commits(View, QuorumSignatures),
-    /// A quorum sealed what came out of it (the low watermark of section 4.3).
+    /// A quorum sealed the block's execution result (the low water mark of section 4.3).
     Seal(Seal),
 }
 
-/// A final block with the proof.
+/// A block header with the proof that the block is final.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct FinalCertificate {
     /// The block's header.
@@ -81,12 +81,12 @@ pub struct FinalCertificate {
 }
 
 impl FinalCertificate {
-    /// The block.
+    /// The block's height and id.
     pub fn point(&self) -> Point {
         point(&self.header)
     }
 
-    /// Who can be asked for the block.
+    /// The members from which the block can be fetched: the signers of the proof.
     pub(super) fn holders(&self) -> SignerSet {
         match &self.finality {
             Finality::Base => SignerSet::default(),
@@ -95,7 +95,7 @@ impl FinalCertificate {
         }
     }
 
-    /// Checks the signatures. That the base is the base is for `step` to check.
+    /// Checks the signatures. `step` checks separately that [`Finality::Base`] is claimed only for the base block.
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         let Instance { chain, group, epoch } = *verifier.instance;
         match &self.finality {
@@ -118,12 +118,10 @@ impl FinalCertificate {
     }
 }
 
-/// The block of a header.
 pub(super) fn point(header: &Header) -> Point {
     Point { height: header.height, id: header.id() }
 }
 
-/// The block of a header, with its parent.
 pub(super) fn link(header: &Header) -> Link {
     Link { height: header.height, id: header.id(), parent: header.parent }
 }

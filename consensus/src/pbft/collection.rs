@@ -21,7 +21,7 @@ impl Pbft {
         match &message {
             Message::Prepare(Prepare { vote, .. }) | Message::Commit(vote) if self.fanout.collects() => {
                 if vote.block.height == self.decided.height.saturating_add(1) {
-                    // The collector gets the full delay before the fallback.
+                    // Restart the resend timer, so that the collector has a full period before the vote is broadcast.
                     self.running.resend = None;
                 }
                 let recipients = self.fanout.of_vote(self.collector(vote.view, vote.block.height), None);
@@ -31,7 +31,7 @@ impl Pbft {
         }
     }
 
-    /// Broadcasts the open votes, and asks for a certificate that a collector may have withheld.
+    /// Retransmits pending messages to all members, and asks neighbours for certificates that a collector may withhold.
     pub(super) fn fall_back(&mut self) {
         let sent = self.out.send.len();
         self.resend(To::All);
@@ -39,12 +39,12 @@ impl Pbft {
             self.backoff.on_retransmission();
         }
         for member in self.fanout.neighbours() {
-            self.greet(To::One(member));
+            self.request_catch_up(To::One(member));
         }
     }
 
-    /// Broadcasts a certificate that was just formed, if this member is its collector. It need not wait for the disk,
-    /// because a member counts its own vote only once that is durable.
+    /// Broadcasts a newly formed certificate, if this member is the collector. The message need not wait for an fsync,
+    /// because a member counts its own vote only once the vote is durable.
     pub(super) fn announce(&mut self, view: View, height: Height, certificate: impl FnOnce() -> Message) {
         let recipients = self.fanout.of_certificate(self.collector(view, height));
         if !recipients.is_empty() {
@@ -59,7 +59,7 @@ impl Pbft {
         for (signer, signature) in certificate.signatures.iter() {
             self.count(Kind::Prepare, signer, &Vote { view, block, signature });
         }
-        // The tally may lack such a signer, so the certificate is kept whole.
+        // The tally ignores an equivocator's second vote and may miss the quorum, so keep the certificate itself.
         if view == self.promises.view && (self.decided.height + 1..=self.window_end()).contains(&block.height)
         {
             self.prepared.insert(block.height, certificate);
@@ -75,7 +75,7 @@ impl Pbft {
 
     pub(super) fn settled_votes(&self) -> Settled {
         let commit = self.promises.slots.values().rev().find_map(|slot| slot.commit.as_ref());
-        let prepared = commit.map(|commit| vote(false, commit.given.vote.view, commit.given.vote.block));
+        let prepared = commit.map(|commit| vote(false, commit.value.vote.view, commit.value.vote.block));
         let committed = match self.last_final.finality {
             Finality::Commits(view, _) => {
                 Some(vote(true, view, Point { height: self.decided.height, id: self.decided.id }))

@@ -1,4 +1,4 @@
-//! The rules as the engine asks them, and the mistakes that tests plant in them to prove that they would be found.
+//! The engine's wrapper around the safety rules, where mutation tests plant faults.
 
 use super::rules::{self, Link, Point, Report, View};
 use crate::engine::Rejected;
@@ -6,39 +6,38 @@ use crate::planted::Planted;
 use crate::tree::{Place, ascending};
 use witan_types::{BlockId, Height, ValidatorIndex};
 
-/// A mistake planted at construction, by tests alone: each breaks agreement or progress, and a test that lets it live is
-/// too weak.
+/// A deliberate bug for mutation tests, chosen when the engine is opened. Each fault breaks safety or liveness, so the
+/// tests must detect it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// A new view takes the one certificate of the highest view and height and its ancestors, instead of choosing height
-    /// by height.
+    /// A new view re-proposes blocks only up to the certificate with the highest view and height, instead of choosing
+    /// height by height.
     OneCertificateForAll,
-    /// A block is committed although the one below it is not.
+    /// A block is committed before its parent.
     CommitOutOfOrder,
-    /// A prepare leaves without its promise on disk: after a crash the validator prepares another block.
+    /// A prepare is sent without being persisted, so after a crash the validator prepares a different block.
     PrepareWithoutRecord,
-    /// A second block is prepared at a height in a view: the newest proposal counts.
+    /// A later proposal replaces the first, so two blocks are prepared at one height in one view.
     PrepareTwice,
-    /// A view change reports nothing of what was committed.
+    /// A view change omits all prepared certificates.
     ViewChangeForgets,
-    /// A member takes part in a view before it has decided the block that the view starts from, which it forgets in a
-    /// crash.
+    /// A member forgets the view's starting block in a crash, and votes in the view before deciding that block.
     StartForgotten,
-    /// A block is prepared on top of another than the one accepted below.
+    /// A block is prepared although it does not extend the block accepted at the previous height.
     PrepareWithoutParent,
-    /// The view of a prepared certificate is not part of what its prepares signed.
+    /// A prepared certificate is accepted although its prepares were signed for an earlier view.
     ViewUnbound,
-    /// The certificates that a new view rests on are not checked.
+    /// The prepared certificates in a new view are not verified.
     ProofsUnchecked,
-    /// A new view may leave out the certificates of what its members claim.
+    /// A new view is accepted although some of its claims have no certificate.
     ClaimsUnproven,
-    /// One member's word counts as often as it stands in a new view.
+    /// A member that is listed several times in a new view counts towards the quorum each time.
     SignatoryRepeated,
-    /// A new view begins anew above what it starts from, whatever its members report.
+    /// A new view re-proposes nothing, ignoring the reported prepared blocks.
     ChoiceIgnored,
-    /// Ancestors of a final block are handed out newest first.
+    /// The ancestors of a final block are emitted newest first.
     NewestFirst,
-    /// A final block is handed out again with its descendants.
+    /// A decided block is emitted again with its descendants.
     DecidedAgain,
     /// A member votes for re-proposed blocks beyond its window, and truncates its report to the window's size.
     VoteBeyondWindow,
@@ -50,11 +49,11 @@ pub enum PlantedFault {
     CountsBlank,
 }
 
-/// [`rules`], unless a fault is planted.
+/// Applies [`rules`], altered by the planted fault if there is one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SafetyRules(pub(super) Planted<PlantedFault>);
 
-/// What messages of this engine are verified against.
+/// The context for stateless verification of PBFT messages.
 pub(super) type Verifier<'a> = crate::verify::Verifier<'a, SafetyRules>;
 
 impl SafetyRules {
@@ -103,8 +102,8 @@ impl SafetyRules {
         !self.0.is(PlantedFault::ViewChangeForgets)
     }
 
-    /// Whether a certificate's signatures are on `view`, by a check of any one view.
-    pub(super) fn signed_view(
+    /// Verifies a certificate's signatures for `view` with `check`. The `ViewUnbound` fault also accepts earlier views.
+    pub(super) fn verify_signed_view(
         &self,
         view: View,
         check: impl Fn(View) -> Result<(), Rejected>,
@@ -125,8 +124,8 @@ impl SafetyRules {
         authors.is_sorted_by(|a, b| a < b) || self.0.is(PlantedFault::SignatoryRepeated)
     }
 
-    /// What is handed out of a path from a final block down to the last one `decided`.
-    pub(super) fn handed_out(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
+    /// The blocks to emit, oldest first. `path` descends from a final block to the child of `decided`.
+    pub(super) fn blocks_to_emit(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
         let mut places = ascending(path, emitted);
         if self.0.is(PlantedFault::NewestFirst) {
             places.reverse();

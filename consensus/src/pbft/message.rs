@@ -1,4 +1,4 @@
-//! What members tell each other, and the stateless judgement of it.
+//! PBFT's messages and their stateless verification.
 
 use super::certificate::{FinalCertificate, Kind, PreparedCertificate, point};
 use super::faults::Verifier;
@@ -17,38 +17,38 @@ use witan_types::{Block, Committee, Height, SecretKey, Signature, ValidatorIndex
 pub enum Message {
     /// The leader's block for a height, with its own prepare.
     PrePrepare(PrePrepare),
-    /// "In this view, I accept this block at this height and no other."
+    /// The sender accepts this block, and no other, at this height in this view.
     Prepare(Prepare),
-    /// "A quorum accepts it: I report it in every view change until it is decided."
+    /// The sender holds the block's prepared certificate, and reports it in view changes until the height is decided.
     Commit(Vote),
-    /// "I give the view up: this is what I know."
+    /// The sender has left its view, and reports its decided and prepared blocks.
     ViewChange(ViewChange),
-    /// What a quorum knew: the new view starts from that.
+    /// Starts a view from a quorum's view-change reports.
     NewView(NewView),
-    /// The newest final block, for a member that fell behind.
+    /// Proof of the newest final block, sent to a lagging member or broadcast by a collector.
     Final(FinalCertificate),
-    /// "This is how far I am": said after a start, answered by whoever is further.
+    /// The sender's progress, sent at startup and when it may be lagging. Peers that are ahead reply with certificates.
     Hello(Hello),
     /// Asks for a block and its ancestors.
     Fetch(Fetch),
-    /// The answer.
+    /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The other answer: not held. The sender's tree starts at this height.
+    /// The reply to a fetch for a block that the sender does not hold, with the sender's stable height.
     Gone(Height),
-    /// The prepares that a leader has collected. Releases up to 0.1.1 cannot decode it, and are never sent it.
+    /// The prepares that a leader has collected. Never sent to releases up to 0.1.1, which cannot decode this variant.
     Prepared(PreparedCertificate),
-    /// A leader's prepare for another block than the one decided at that height. Only collectors are sent it.
+    /// A leader's prepare that conflicts with the decided block. Sent only to collectors, to expose equivocation.
     Rival(Vote),
 }
 
-/// A prepare or a commit, by the message it stands in.
+/// A prepare or a commit, depending on the enclosing [`Message`] variant.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Vote {
     /// The view.
     pub view: View,
     /// The block.
     pub block: Point,
-    /// The author's signature on both.
+    /// The author's signature on `(view, block)`.
     pub signature: Signature,
 }
 
@@ -67,12 +67,12 @@ impl Vote {
     }
 }
 
-/// A leader's block. The leader's prepare proves that it proposed it.
+/// A leader's proposal. The leader's prepare also serves as its signature on the proposal.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct PrePrepare {
-    /// The block. Its id does not depend on the view, so that a later one can propose it again.
+    /// The block. Its id does not depend on the view, so that a later view can re-propose it.
     pub block: Arc<Block>,
-    /// The leader's prepare for it.
+    /// The leader's prepare for the block.
     pub prepare: Vote,
 }
 
@@ -105,13 +105,13 @@ impl PrePrepare {
 pub struct Prepare {
     /// The prepare.
     pub vote: Vote,
-    /// The leader's own prepare for the block, by which it was proposed: whoever was told of another block sees the lie.
-    /// None for a block that the new view chose.
+    /// The signature from the leader's pre-prepare, so that a member that received a different block can detect the
+    /// equivocation. `None` for a block that a new view re-proposes.
     pub leader: Option<Signature>,
 }
 
 impl Prepare {
-    /// The leader's prepare, and who the leader is.
+    /// The leader's index and prepare, if this message carries the leader's signature.
     pub(super) fn leader_vote(&self, committee: &Committee) -> Option<(ValidatorIndex, Vote)> {
         let leader = leader_of(self.vote.view, self.vote.block.height, committee.size());
         self.leader.map(|signature| (leader, Vote { signature, ..self.vote.clone() }))
@@ -126,23 +126,23 @@ impl Prepare {
     }
 }
 
-/// How far a member is. A hint: nothing rests on it.
+/// A member's progress. It is only a hint for catching up, and safety does not depend on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Hello {
-    /// The view it is in; one that it has only asked for counts as the one before.
+    /// The sender's current view, or during a view change, the view just below the requested one.
     pub view: View,
-    /// The height it has decided.
+    /// The sender's decided height.
     pub decided: Height,
 }
 
-/// The most heights that may be under way above the newest stable block (the window of section 4.3): above what any
-/// leader has in flight plus the blocks that may be unsealed.
+/// Maximum number of heights above the stable block at which a member votes (the window of section 4.3). It exceeds the
+/// number of heights that a leader has in flight plus the number of blocks that may be unsealed.
 pub const WINDOW: usize = 32;
-/// The most different prepared certificates that a new view may rest on: more than one at a height can be real only if
-/// views were prepared at the height by different members.
+/// Maximum number of prepared certificates in a new view. A height needs several only if members report different
+/// blocks for it, prepared in different views.
 pub const MAX_PROOFS: usize = 4 * WINDOW;
 
-/// The most bytes of a message without a block.
+/// Maximum encoded size of a message without a block, in bytes.
 const MAX_CONTROL_BYTES: usize =
     if MAX_NEW_VIEW_BYTES > MAX_VIEW_CHANGE_BYTES { MAX_NEW_VIEW_BYTES } else { MAX_VIEW_CHANGE_BYTES };
 
@@ -154,7 +154,7 @@ impl Wire for Message {
 }
 
 impl Message {
-    /// Judges everything that can be judged without state.
+    /// Runs all checks that need no engine state.
     pub(super) fn verify(&self, verifier: &Verifier<'_>, from: ValidatorIndex) -> Result<(), Rejected> {
         if verifier.committee.key(from).is_none() {
             return Err(Rejected::NotAMember(from));
@@ -176,7 +176,7 @@ impl Message {
         }
     }
 
-    /// The blocks it carries.
+    /// The blocks that the message carries.
     pub(super) fn blocks(&self) -> Vec<&Arc<Block>> {
         match self {
             Message::PrePrepare(proposal) => vec![&proposal.block],
@@ -195,7 +195,7 @@ impl Message {
     }
 }
 
-/// A block of this chain. Its tag is 0: a view in it would change its id with each view that proposes it again.
+/// Checks that a block belongs to this instance and has tag 0. A view in the tag would change a re-proposed block's id.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag != 0 {
         return Err(Rejected::Inconsistent("a block with a non-zero tag"));

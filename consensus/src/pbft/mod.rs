@@ -133,7 +133,7 @@ use crate::statement::{Settled, Statement};
 use crate::tree::{Kept, Place, Tree};
 use crate::verify::Accused;
 use faults::{SafetyRules, Verifier};
-use pacemaker::Running;
+use pacemaker::RunningTimers;
 use rivals::Proposals;
 use state::Promises;
 use std::collections::{BTreeMap, VecDeque};
@@ -145,23 +145,23 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// How many records may be written before one of the views, which may be old, is written again so that all before it
-/// can go.
+/// A view-change or new-view record is rewritten once it is more than this many records older than the oldest block or
+/// vote record still needed, so that it does not hold back log truncation.
 const REWRITE_AFTER: Seq = 512;
 
-/// A proposal that waits to be accepted.
+/// A buffered proposal, kept until its height is decided or its view ends.
 #[derive(Clone, Debug)]
-struct Held {
+struct BufferedProposal {
     view: View,
     id: BlockId,
     block: Arc<Block>,
     /// The leader's signature on its prepare.
     signature: Signature,
-    asked: bool,
+    validation_requested: bool,
     verdict: Option<Verdict>,
 }
 
-/// A final block above the decided ones: it is decided once it and its ancestors are held.
+/// A block that is known to be final. This member decides it once the block and its ancestors have arrived.
 #[derive(Clone, Debug)]
 struct Target {
     block: Point,
@@ -178,22 +178,22 @@ pub struct Pbft {
     window: Window,
     next_seq: Seq,
     promises: Promises,
-    /// Own messages, each with the record it rests on: they count once that is durable.
+    /// This member's own messages, each with the log record that must be durable before the message is counted.
     own: VecDeque<(Seq, Message)>,
-    blanks: Blanks<signing::Place>,
+    blanks: Blanks<signing::StatementId>,
     tree: Tree,
     fetching: Fetching,
-    /// The newest decided block, with the proof.
+    /// The newest decided block. `last_final` is its proof.
     decided: Place,
     last_final: FinalCertificate,
-    /// The highest block handed out as decided, or durable before the start.
+    /// The highest height that was emitted as decided, or was already durable in the ledger at startup.
     emitted: Height,
     target: Option<Target>,
-    /// What the view must propose again, and who prepared it.
+    /// The blocks that the current view must re-propose, each with the members that prepared it.
     chosen: BTreeMap<Height, (BlockId, SignerSet)>,
-    /// What was accepted in the view, above the decided blocks, without gaps.
+    /// The blocks that this member has prepared in the current view, at consecutive heights above the decided block.
     accepted: BTreeMap<Height, BlockId>,
-    held: BTreeMap<Height, Held>,
+    held: BTreeMap<Height, BufferedProposal>,
     prepares: Votes,
     commits: Votes,
     /// The view's prepared certificates that collectors have sent, within the window.
@@ -203,14 +203,14 @@ pub struct Pbft {
     backoff: Backoff,
     /// The last view change of each member.
     view_changes: BTreeMap<ValidatorIndex, ViewChange>,
-    /// Views given up since a block was decided.
+    /// The number of view changes that this member has requested since the last decision.
     failures: u64,
     doubts: Doubts,
     accused: Accused,
-    /// When each member last got unasked what it lacks, and when it was last asked for that.
-    answered: RateLimit,
-    greeted: RateLimit,
-    running: Running,
+    /// Limits how often each member is sent catch-up certificates. `hello_limit` does the same for requests.
+    catch_up_limit: RateLimit,
+    hello_limit: RateLimit,
+    running: RunningTimers,
     turns: turns::Turns,
     pending: bool,
     wanted: Option<crate::engine::Turn>,
@@ -256,7 +256,7 @@ impl Engine for Pbft {
     }
 
     fn step(&mut self, now: Tick, input: Input<Pbft>) -> Outputs<Pbft> {
-        self.pass_time(now);
+        self.advance_clock(now);
         match input {
             Input::Message(verified) => {
                 let from = verified.from();
@@ -272,8 +272,8 @@ impl Engine for Pbft {
             Input::Durable(seq) => self.on_durable(seq),
             Input::Stable(sealed) => self.on_stable(sealed),
             Input::Pending(pending) => self.pending = pending,
-            Input::Ahead(member) => self.greet(To::One(member)),
-            Input::Leaving => {} // The next turn has another leader anyway.
+            Input::Ahead(member) => self.request_catch_up(To::One(member)),
+            Input::Leaving => {} // No handover is needed: leaders rotate every turn.
             Input::Collectors(collectors) => {
                 for member in self.fanout.set_collectors(collectors) {
                     self.resend(To::One(member));
@@ -311,17 +311,17 @@ impl Engine for Pbft {
                 .filter(|(_, change)| asks(change))
                 .map(|(from, _)| *from)
                 .collect(),
-            timer_running: self.running.is_counting_down(),
+            timer_running: self.running.has_view_timer(),
         }
     }
 
     fn view_timer(&self) -> Option<Timer> {
-        self.running.counts_down()
+        self.running.view_timer()
     }
 }
 
 impl Pbft {
-    /// Like [`Engine::open`], with a mistake planted: for tests of the tests.
+    /// Like [`Engine::open`], with a planted fault for mutation tests.
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn open_with_fault(
         setup: Setup,
@@ -331,10 +331,10 @@ impl Pbft {
         Pbft::start(setup, records, SafetyRules(Planted::one(fault)), Window::FULL)
     }
 
-    /// Like [`Engine::verify`], with a mistake planted: for tests of the tests.
+    /// Like [`Engine::verify`], with a planted fault for mutation tests.
     ///
     /// # Errors
-    /// As there.
+    /// The same as [`Engine::verify`].
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn verify_with_fault(
         instance: &Instance,
@@ -391,9 +391,9 @@ impl Pbft {
             failures: 0,
             doubts: Doubts::default(),
             accused: Accused::default(),
-            answered: RateLimit::default(),
-            greeted: RateLimit::default(),
-            running: Running::default(),
+            catch_up_limit: RateLimit::default(),
+            hello_limit: RateLimit::default(),
+            running: RunningTimers::default(),
             turns: turns::Turns::default(),
             pending: false,
             wanted: None,
@@ -402,13 +402,13 @@ impl Pbft {
             setup,
         };
         engine.restore(records);
-        engine.greet(To::All);
+        engine.request_catch_up(To::All);
         engine.resend(To::All);
         let outputs = engine.settle();
         (engine, outputs)
     }
 
-    /// Takes up what the records tell. What was given is durable, so it counts at once.
+    /// Replays the consensus log. The restored votes and view change are already durable, so they are counted at once.
     fn restore(&mut self, records: Vec<(Seq, Record)>) {
         for (seq, record) in records {
             if let Record::Block(block) = &record {
@@ -424,23 +424,23 @@ impl Pbft {
         self.restore_accepted();
         let entered = self.promises.new_view.clone().filter(|_| self.rules.start_is_remembered());
         if let Some(entered) = entered {
-            self.on_final(entered.given.decided);
+            self.on_final(entered.value.decided);
         }
         for slot in self.promises.slots.clone().into_values() {
             if let Some(prepare) = slot.prepare {
-                self.count_own(Message::Prepare(prepare.given));
+                self.count_own(Message::Prepare(prepare.value));
             }
             if let Some(commit) = slot.commit {
-                self.count_own(Message::Commit(commit.given.vote));
+                self.count_own(Message::Commit(commit.value.vote));
             }
         }
-        let asked = self.promises.open_view_change().filter(|_| !self.is_report_truncated()).cloned();
-        if let Some(asked) = asked {
-            self.count_own(Message::ViewChange(asked));
+        let request = self.promises.open_view_change().filter(|_| !self.is_report_truncated()).cloned();
+        if let Some(request) = request {
+            self.count_own(Message::ViewChange(request));
         }
     }
 
-    /// Draws every conclusion from what the step changed, and hands out what it said.
+    /// Ends a step: takes every action that the new state enables, and returns the accumulated outputs.
     fn settle(&mut self) -> Outputs<Pbft> {
         self.attach();
         self.advance_decided();
@@ -472,7 +472,7 @@ impl Pbft {
         }
     }
 
-    /// Whether it may prepare and commit: it is in the view, and has decided what the view starts from.
+    /// Whether this member may prepare and commit: it has entered the view and decided the view's starting block.
     fn takes_part(&self) -> bool {
         let decided = self.decided.height;
         self.promises.is_active() && self.rules.may_take_part(self.promises.start(), decided)
@@ -482,39 +482,39 @@ impl Pbft {
         leader_of(self.promises.view, height, self.setup.committee.size())
     }
 
-    /// The newest view it took part in.
+    /// The current view, or during a view change, the view just below the requested one.
     fn entered_view(&self) -> View {
         let view = self.promises.view;
         if self.promises.is_active() { view } else { view.saturating_sub(1) }
     }
 
-    /// Whether a proof that verified is also one of this epoch's chain.
-    fn is_grounded(&self, certificate: &FinalCertificate) -> bool {
+    /// Completes stateless verification: [`Finality::Base`] has no signatures, so it must name this epoch's base block.
+    fn matches_base(&self, certificate: &FinalCertificate) -> bool {
         certificate.finality != Finality::Base || certificate.header.id() == self.base
     }
 
-    /// Learns of a final block.
+    /// Makes the certificate's block the target to decide, if it is the highest final block known.
     fn on_final(&mut self, certificate: FinalCertificate) {
-        if self.is_grounded(&certificate) {
+        if self.matches_base(&certificate) {
             let (block, holders) = (certificate.point(), certificate.holders());
-            self.aim_for(Target { block, holders, finality: certificate.finality });
+            self.raise_target(Target { block, holders, finality: certificate.finality });
         }
     }
 
-    fn aim_for(&mut self, target: Target) {
+    fn raise_target(&mut self, target: Target) {
         let known = self.target.as_ref().map_or(self.decided.height, |known| known.block.height);
         if target.block.height > known.max(self.decided.height) {
             self.target = Some(target);
         }
     }
 
-    /// Hands out the newest final block known and its ancestors, oldest first, each once, as soon as all are held.
+    /// Once the target and its ancestors have all arrived, emits them as decided, oldest first and each only once.
     fn advance_decided(&mut self) {
         let Some(Target { block, finality, .. }) = self.target.clone() else { return };
         let path = self.tree.path_down(block.id, self.decided.height);
         let (Some(newest), Some(oldest)) = (path.first(), path.last()) else { return };
         if oldest.parent != self.decided.id {
-            return; // Two final blocks at one height: more than f members lied, and nothing here can mend that.
+            return; // Conflicting final blocks: more than f members are Byzantine, and the engine cannot recover.
         }
         for place in &path {
             let proposer = self.tree.get(place.id).map(|kept| kept.block.header.proposer);
@@ -523,21 +523,22 @@ impl Pbft {
                 self.expose_rival(Point { height: place.height, id: place.id }, proposer);
             }
         }
-        for place in self.rules.handed_out(&path, self.decided, self.emitted) {
+        for place in self.rules.blocks_to_emit(&path, self.decided, self.emitted) {
             self.out.decided.extend(self.tree.get(place.id).map(|kept| Arc::clone(&kept.block)));
         }
         let header = self.tree.get(newest.id).map(|kept| kept.block.header.clone());
         header.into_iter().for_each(|header| {
-            self.stand_at(*newest, FinalCertificate { header, finality: finality.clone() })
+            self.set_decided(*newest, FinalCertificate { header, finality: finality.clone() })
         });
     }
 
-    /// Leaves behind what belonged to heights up to a decided block.
-    fn stand_at(&mut self, decided: Place, proof: FinalCertificate) {
+    /// Sets the newest decided block, and discards the voting state that is no longer needed.
+    fn set_decided(&mut self, decided: Place, proof: FinalCertificate) {
         if decided.height > self.decided.height {
             self.backoff.on_progress();
         }
-        (self.decided, self.last_final) = (decided, proof);
+        self.decided = decided;
+        self.last_final = proof;
         self.emitted = self.emitted.max(decided.height);
         self.target.take_if(|target| target.block.height <= decided.height);
         let next = decided.height.saturating_add(1);
@@ -564,35 +565,35 @@ impl Pbft {
         self.promises.forget_up_to(header.height);
         if header.height >= self.decided.height {
             let proof = FinalCertificate { header, finality: Finality::Seal(seal) };
-            self.stand_at(self.tree.root(), proof);
+            self.set_decided(self.tree.root(), proof);
         }
         self.attach();
         self.truncate();
     }
 
-    /// Names the oldest record still needed. Those of the views are written again if they have become old.
+    /// Tells the host the oldest log record still needed, after rewriting old view records (see [`REWRITE_AFTER`]).
     fn truncate(&mut self) {
         let heights =
             [self.tree.oldest_record(), self.fetching.oldest_record(), self.promises.oldest_height_record()];
         let oldest = heights.into_iter().flatten().min().unwrap_or(self.next_seq);
         let is_old = |seq: Seq| seq.saturating_add(REWRITE_AFTER) < oldest;
         if let Some(entered) = self.promises.new_view.clone().filter(|entered| is_old(entered.seq)) {
-            let seq = self.write(Record::NewView(entered.given.clone()));
-            self.promises.new_view = Some(state::Recorded { seq, given: entered.given });
+            let seq = self.write(Record::NewView(entered.value.clone()));
+            self.promises.new_view = Some(state::Recorded { seq, value: entered.value });
         }
-        if let Some(asked) = self.promises.view_change.clone().filter(|asked| is_old(asked.seq)) {
-            let seq = self.write(Record::ViewChange(asked.given.clone()));
-            self.promises.view_change = Some(state::Recorded { seq, given: asked.given });
+        if let Some(request) = self.promises.view_change.clone().filter(|request| is_old(request.seq)) {
+            let seq = self.write(Record::ViewChange(request.value.clone()));
+            self.promises.view_change = Some(state::Recorded { seq, value: request.value });
         }
         self.out.truncate = self.promises.view_records().chain([oldest]).min();
     }
 
-    /// Says what was just recorded, and counts it once the record is durable.
-    fn promise(&mut self, record: Record, said: Message, counted: Message) -> Seq {
+    /// Logs `record` and sends `message`. Once the record is durable, `counted` is added to this member's own tally.
+    fn persist_and_send(&mut self, record: Record, message: Message, counted: Message) -> Seq {
         let seq = self.write(record);
-        self.note_blank(seq, &counted);
+        self.queue_for_signer(seq, &counted);
         self.own.push_back((seq, counted));
-        self.send_signed(said);
+        self.send_signed(message);
         seq
     }
 
@@ -603,8 +604,8 @@ impl Pbft {
         seq
     }
 
-    /// Writes a block of the tree down, unless it is.
-    fn keep(&mut self, id: BlockId) {
+    /// Writes a block from the tree to the log, unless it is already logged.
+    fn persist_block(&mut self, id: BlockId) {
         if let Some(block) =
             self.tree.get(id).filter(|kept| kept.seq.is_none()).map(|kept| Arc::clone(&kept.block))
         {
@@ -620,7 +621,7 @@ impl Pbft {
         self.blanks.on_durable(durable);
     }
 
-    /// Names a liar, once for each kind of lie.
+    /// Reports equivocation evidence, at most once per validator and kind of conflict.
     fn accuse(
         &mut self,
         validator: ValidatorIndex,

@@ -1,4 +1,4 @@
-//! What is said when a view ends: what each member knows, and the new view that a quorum of that makes.
+//! View-change and new-view messages, and their verification.
 
 use super::certificate::{
     FinalCertificate, Kind, MAX_FINAL_BYTES, MAX_PREPARED_BYTES, PreparedCertificate, point,
@@ -14,15 +14,15 @@ use witan_types::codec::{bounded, encode};
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{Hash, SecretKey, Signature, ValidatorIndex, sha256};
 
-/// The most bytes of what one member claims.
+/// Maximum encoded size of one member's [`Claims`], in bytes.
 const MAX_CLAIMS_BYTES: usize = 64 + 48 * WINDOW;
-/// The most bytes of a [`ViewChange`].
+/// Maximum encoded size of a [`ViewChange`], in bytes.
 pub(super) const MAX_VIEW_CHANGE_BYTES: usize = 128 + MAX_FINAL_BYTES + WINDOW * MAX_PREPARED_BYTES;
-/// The most bytes of a [`NewView`].
+/// Maximum encoded size of a [`NewView`], in bytes.
 pub(super) const MAX_NEW_VIEW_BYTES: usize =
     128 + MAX_VALIDATORS * (MAX_CLAIMS_BYTES + 80) + MAX_FINAL_BYTES + MAX_PROOFS * MAX_PREPARED_BYTES;
 
-/// "A quorum prepared this block in this view."
+/// A member's claim that a quorum prepared a block in a view.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Claim {
     /// The block.
@@ -31,12 +31,12 @@ pub struct Claim {
     pub view: View,
 }
 
-/// What a member signs when it gives a view up; short, so that a new view can carry a quorum's. The proofs stand beside.
+/// The signed part of a view change. It excludes the certificates, so that a quorum's claims fit in a new view.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Claims {
-    /// Its newest decided block.
+    /// The member's newest decided block.
     pub decided: Point,
-    /// Above that, the block prepared in the highest view at each height, ascending.
+    /// For each height above `decided`, in ascending order, the block that was prepared in the highest view.
     #[borsh(deserialize_with = "bounded::<WINDOW, _, _>")]
     pub prepared: Vec<Claim>,
 }
@@ -46,7 +46,7 @@ impl Claims {
         Claims { decided: decided.point(), prepared: prepared.iter().map(claim).collect() }
     }
 
-    fn ascend(&self) -> bool {
+    fn is_ascending(&self) -> bool {
         let mut below = self.decided.height;
         self.prepared
             .iter()
@@ -59,14 +59,14 @@ fn claim(certificate: &PreparedCertificate) -> Claim {
     Claim { block: link.point(), view }
 }
 
-/// A member's claims with their proofs. Its author is the sender.
+/// A request to change view, with certificates for the member's decided and prepared blocks. Its author is the sender.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct ViewChange {
-    /// The view it asks for.
+    /// The requested view.
     pub view: View,
-    /// The proof of its newest decided block.
+    /// The proof of the author's newest decided block.
     pub decided: FinalCertificate,
-    /// The proofs of what is prepared above that, ascending by height.
+    /// The prepared certificates above `decided`, ascending by height.
     #[borsh(deserialize_with = "bounded::<WINDOW, _, _>")]
     pub prepared: Vec<PreparedCertificate>,
     /// The author's signature on view and claims.
@@ -86,12 +86,12 @@ impl ViewChange {
         ViewChange { view, decided, prepared, signature: key.sign_bytes(&bytes) }
     }
 
-    /// What its author signed.
+    /// The claims that the author signed.
     pub fn claims(&self) -> Claims {
         Claims::of(&self.decided, &self.prepared)
     }
 
-    /// What it reports, as the rules read it.
+    /// The decided and prepared blocks, in the form that the safety rules use.
     pub(super) fn report(&self) -> Report {
         let prepared = self.prepared.iter().map(PreparedCertificate::prepared).collect();
         Report { decided: self.decided.point(), prepared }
@@ -110,7 +110,7 @@ impl ViewChange {
     }
 }
 
-/// The bytes that a member signs when it gives a view up.
+/// The bytes that a member signs for a view change.
 pub(super) fn signing_bytes(instance: &Instance, view: View, claims: &Claims) -> Vec<u8> {
     Kind::ViewChange.signing_bytes(instance, &(view, claims))
 }
@@ -125,25 +125,25 @@ fn verify_claims(
     if view == 0 {
         return Err(Rejected::Inconsistent("a view change to view 0"));
     }
-    if !claims.ascend() {
+    if !claims.is_ascending() {
         return Err(Rejected::Inconsistent("claims that are not in ascending order"));
     }
     verifier.check_signature(author, &signing_bytes(verifier.instance, view, claims), signature)
 }
 
-/// What one member signed, within a new view.
+/// One member's signed claims in a [`NewView`].
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Signatory {
-    /// Who.
+    /// The member that requested the view change.
     pub author: ValidatorIndex,
-    /// What it claims.
+    /// The author's decided and prepared blocks.
     pub claims: Claims,
-    /// Its signature on view and claims.
+    /// The author's signature on the view and the claims.
     pub signature: Signature,
 }
 
-/// What a quorum knew when it gave the views before up. Everyone draws the same conclusion from it: see
-/// [`rules::choose`]. Who proves a claim does not matter, so each proof stands here once.
+/// Starts a view from a quorum's view changes. Every member derives the same blocks to re-propose from it, with
+/// [`rules::choose`]. Claims for the same block share one certificate, because its source does not matter.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct NewView {
     /// The view.
@@ -153,16 +153,16 @@ pub struct NewView {
     pub signatories: Vec<Signatory>,
     /// The proof of the highest decided block claimed.
     pub decided: FinalCertificate,
-    /// The proofs of what is claimed to be prepared above that.
+    /// The prepared certificates for the claims above `decided`.
     #[borsh(deserialize_with = "bounded::<MAX_PROOFS, _, _>")]
     pub prepared: Vec<PreparedCertificate>,
-    /// The signature of its maker, who leads the height above the highest decided one.
+    /// The signature of the view's first leader, which leads the height just above `decided`.
     pub signature: Signature,
 }
 
 impl NewView {
-    /// Makes and signs the new view that these view changes, all asking for `view`, make. None if there are none, or if
-    /// they differ by more certificates than a new view carries.
+    /// Builds and signs a new view from `view_changes`, which must all request `view`. Returns `None` if the map is
+    /// empty, or if the claims need more than [`MAX_PROOFS`] certificates.
     pub fn sign(
         instance: &Instance,
         key: &SecretKey,
@@ -171,7 +171,7 @@ impl NewView {
     ) -> Option<NewView> {
         let highest = view_changes.values().max_by_key(|change| change.decided.point())?;
         let decided = highest.decided.clone();
-        // Each block once, as it was last prepared: members whose last word on it is of different views claim no more than that.
+        // Keep only each block's highest-view certificate, which also covers claims for that block from lower views.
         let mut prepared: BTreeMap<Point, PreparedCertificate> = BTreeMap::new();
         for proof in view_changes.values().flat_map(|change| &change.prepared) {
             if proof.header.height > decided.header.height {
@@ -206,12 +206,12 @@ impl NewView {
         Kind::NewView.signing_bytes(instance, &(self.view, grounds))
     }
 
-    /// Who makes the new view that starts from `decided`.
-    pub(super) fn maker(view: View, decided: Point, size: usize) -> ValidatorIndex {
+    /// The member that signs the new view: the leader of the height just above `decided`.
+    pub(super) fn first_leader(view: View, decided: Point, size: usize) -> ValidatorIndex {
         leader_of(view, decided.height.saturating_add(1), size)
     }
 
-    /// The reports as the rules read them: claims at or below the start need no proof and no longer matter.
+    /// The reports for the safety rules. Claims at or below the starting block need no certificate and may be dropped.
     pub(super) fn reports(&self) -> Vec<Report> {
         let links = self.prepared.iter().map(|proof| proof.prepared().link);
         let links: BTreeMap<Point, Link> = links.map(|link| (link.point(), link)).collect();
@@ -224,7 +224,7 @@ impl NewView {
         self.signatories.iter().map(report).collect()
     }
 
-    /// What the new view starts from: the proven block, that no report is above.
+    /// Checks that a quorum signed, that `decided` is the highest decision claimed, and that higher claims are proven.
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         let authors: Vec<ValidatorIndex> =
             self.signatories.iter().map(|signatory| signatory.author).collect();
@@ -239,8 +239,8 @@ impl NewView {
         for Signatory { author, claims, signature } in &self.signatories {
             verify_claims(verifier, *author, self.view, claims, signature)?;
         }
-        let maker = NewView::maker(self.view, self.decided.point(), verifier.committee.size());
-        verifier.check_signature(maker, &self.signing_bytes(verifier.instance), &self.signature)?;
+        let first_leader = NewView::first_leader(self.view, self.decided.point(), verifier.committee.size());
+        verifier.check_signature(first_leader, &self.signing_bytes(verifier.instance), &self.signature)?;
         self.decided.verify(verifier)?;
         let mut proofs = self.prepared.iter().filter(|_| verifier.rules.checks_proofs());
         proofs.try_for_each(|proof| proof.verify(verifier))

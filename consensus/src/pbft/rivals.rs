@@ -1,7 +1,7 @@
-//! Evidence against a leader that shows members different blocks, where only the leader sees all prepares.
+//! Detection of an equivocating leader when votes are collected, so that only the leader sees all prepares.
 //!
-//! A member that decides another block of that leader than the one that it was shown sends the leader's signature to the
-//! others.
+//! If a member decides a leader's block after receiving a different (*rival*) proposal from that leader for the same
+//! height, it forwards the leader's signed prepare for the rival to the other members.
 
 use super::certificate::Kind;
 use super::message::{Message, Vote};
@@ -11,14 +11,14 @@ use super::{Pbft, leader_of};
 use std::collections::BTreeMap;
 use witan_types::{Height, ValidatorIndex};
 
-/// The number of decided heights whose proposals are remembered. A misled member lags until its fallback.
+/// The number of decided heights whose proposals are kept. A member that got a rival lags until its resend timer fires.
 const KEPT_HEIGHTS: Height = 256;
 
 /// The leaders' prepares in a large group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Proposals {
     prepares: Votes,
-    /// The latest view in which each leader was exposed. One exposure per view bounds the traffic that it can cause.
+    /// The latest view in which each leader was exposed. One exposure per view bounds the resulting traffic.
     exposed: BTreeMap<ValidatorIndex, View>,
 }
 
@@ -27,7 +27,7 @@ impl Proposals {
         self.prepares.keep_from(decided.saturating_sub(KEPT_HEIGHTS), oldest_view);
     }
 
-    /// Returns the proposer's prepare for another block at a decided block's height, unless it was exposed in that view.
+    /// The proposer's prepare for a rival of `decided`, unless the proposer was already exposed in that view or later.
     fn take_rival(&mut self, decided: Point, proposer: ValidatorIndex) -> Option<Vote> {
         let is_new = |view: View| self.exposed.get(&proposer).is_none_or(|exposed| view > *exposed);
         let mut prepares = self.prepares.at(decided.height, proposer);
@@ -55,7 +55,7 @@ impl Pbft {
         }
     }
 
-    /// Compares a leader's prepare with the remembered one, which outlives the tally.
+    /// Reports evidence if a leader's prepare conflicts with its stored proposal, which is kept longer than the tally.
     pub(super) fn check_proposal(&mut self, prepare: &Vote) {
         let leader = self.proposer(prepare);
         let conflicts = |known: &&Vote| known.view == prepare.view && known.block != prepare.block;

@@ -1,11 +1,11 @@
-//! The safety predicates of PBFT, alone: what a validator may sign, and what a new view must propose again. Everything
-//! rests on these few lines and on the promises being on disk before what they allow leaves.
+//! PBFT's safety predicates: what a validator may sign, and which blocks a new view must re-propose. Safety depends on
+//! these rules, and on each signed message being durable before it is sent.
 //!
-//! Sources: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), sections 4.2 (prepare, commit) and 4.4
-//! (view changes). There, heights are agreed on one by one; here blocks form a chain, and several heights are under way
-//! at once. Two rules of order make that safe: a block is prepared only on top of the one accepted below it in the same
-//! view, and committed only after the one below it. So whatever is decided has decided ancestors, and a new view may
-//! choose height by height.
+//! Sources: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), sections 4.2 (prepare, commit) and
+//! 4.4 (view changes). The paper agrees on each sequence number independently. Here blocks form a chain, with several
+//! heights in flight. Two ordering rules make that safe: a member prepares a block only after accepting its parent in
+//! the same view, and commits a block only after its parent. The ancestors of a decided block are therefore decided
+//! too, and a new view can choose its blocks height by height.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
@@ -14,33 +14,33 @@ use witan_types::{BlockId, Height};
 /// A PBFT view; the first of an epoch is 0.
 pub type View = u64;
 
-/// A block by place and name.
+/// A block's height and id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Point {
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// Its id.
+    /// The block's id.
     pub id: BlockId,
 }
 
-/// A block with the one it stands on.
+/// A block's height and id, with its parent's id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Link {
-    /// Its height.
+    /// The block's height.
     pub height: Height,
-    /// Its id.
+    /// The block's id.
     pub id: BlockId,
-    /// The id of its parent.
+    /// The parent's id.
     pub parent: BlockId,
 }
 
 impl Link {
-    /// The block itself.
+    /// The block's height and id.
     pub fn point(&self) -> Point {
         Point { height: self.height, id: self.id }
     }
 
-    /// Whether it stands right on `below`.
+    /// Whether this block is a direct child of `below`.
     pub fn extends(&self, below: Point) -> bool {
         below.height.checked_add(1) == Some(self.height) && self.parent == below.id
     }
@@ -55,63 +55,63 @@ pub struct Prepared {
     pub link: Link,
 }
 
-/// What one member reports when it gives a view up.
+/// The state that a member reports in a view change.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Report {
-    /// Its newest decided block.
+    /// The member's newest decided block.
     pub decided: Point,
-    /// For heights above that, the prepared block of the highest view: at most one a height.
+    /// At most one entry per height above `decided`: the block that was prepared in the highest view.
     pub prepared: Vec<Prepared>,
 }
 
-/// Whether a block may be prepared in `view`: it stands on the block accepted below it in this view, and no other block
-/// was prepared at its height in this view before (section 4.2, "has not accepted a pre-prepare message for view v and
-/// sequence number n containing a different digest"). `before` is what was prepared last at this height.
+/// Whether a member may prepare a block in `view`. The block must extend `accepted_below`, and the member must not have
+/// prepared a different block at this height in this view (section 4.2, "has not accepted a pre-prepare message for
+/// view v and sequence number n containing a different digest"). `before` is its last prepare at this height.
 pub fn may_prepare(view: View, link: &Link, accepted_below: Point, before: Option<(View, BlockId)>) -> bool {
     let is_first = before.is_none_or(|(last, id)| last < view || (last == view && id == link.id));
     is_first && link.extends(accepted_below)
 }
 
-/// Whether a block prepared in `prepared_view` may be committed in `view`: it is the view's own, and the block below is
-/// committed in this view too, or decided. Without that order, a block could be decided on top of one that a new view
-/// drops.
+/// Whether a member may commit a block in `view`. The block must have been prepared in the same view, and its parent
+/// must be committed in this view or decided. Without that order, a block could be decided although a new view drops
+/// its parent.
 pub fn may_commit(view: View, prepared_view: View, is_committed_below: bool) -> bool {
     prepared_view == view && is_committed_below
 }
 
-/// Whether `view` may be given up for `next`. Whoever does so takes no more part in `view`.
+/// Whether a member may leave `view` for `next`. Afterwards it never votes in `view` again.
 pub fn may_give_up(view: View, next: View) -> bool {
     next > view
 }
 
-/// Whether a member that has decided up to a height may prepare and commit in a view that starts from `start`. Up to there
-/// all is final, so the view has nothing to propose: whoever took part below it would agree on a height anew.
+/// Whether a member whose decided height is `decided` may prepare and commit in a view that starts from height `start`.
+/// Blocks up to `start` are final and are not re-proposed, so voting there could decide a height a second time.
 pub fn may_take_part(start: Height, decided: Height) -> bool {
     decided >= start
 }
 
-/// The highest height at which a member may prepare or commit, re-proposed blocks included (the high water mark of section
-/// 4.3). It counts from the stable block, because a restart resets the decided height to that.
+/// The highest height at which a member may prepare or commit, even for re-proposed blocks (the high water mark of
+/// section 4.3). The window starts at the stable block, because a restart resumes from that block.
 pub fn window_end(stable: Height, window: usize) -> Height {
     stable.saturating_add(window as Height)
 }
 
-/// Whether a member with this many commits above a final block may report from that block. A report lists all of them:
-/// a new view could replace a decided block that was left out.
+/// Whether a member's `commits` above a final block fit in one view-change report. A report must list every commit,
+/// because a new view could replace a decided block that was left out.
 pub fn may_report(commits: usize, window: usize) -> bool {
     commits <= window
 }
 
-/// The highest decided block reported: what a new view starts from.
+/// The starting block of a new view: the highest decided block in `reports`.
 pub fn start(reports: &[Report]) -> Option<Point> {
     reports.iter().map(|report| report.decided).max()
 }
 
-/// The block that a new view starts from and those it must propose again above it: ascending by height, at each the one
-/// prepared in the highest view among those that extend the choice below; it stops at the first height without one
-/// (section 4.4, "min-s" and "max-s", with a chain in place of separate heights). To take one certificate for all, the
-/// one with the highest view and height, would be wrong: a later view that prepared only a lower height again would hide
-/// a decided higher one.
+/// Returns a new view's starting block and the blocks that the view must re-propose, in ascending order. At each
+/// height, the choice is the block prepared in the highest view among those that extend the previous choice. The list
+/// ends at the first height with no such block (section 4.4, "min-s" and "max-s", adapted to a chain). Using only the
+/// certificate with the highest view and height would be unsafe: a later view that re-prepared only a lower height
+/// would hide a decided block above that height.
 pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     let start = start(reports)?;
     let mut by_height: BTreeMap<Height, Vec<Prepared>> = BTreeMap::new();
@@ -128,8 +128,8 @@ pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     Some((start, chosen))
 }
 
-/// Whether a report made when giving up a view below `next` hides a commit of `view`: no honest member signs both, for it
-/// commits only what is prepared, and remembers that until it is decided.
+/// Whether a member's report for view `next` omits a commit that the member signed in the earlier `view`. An honest
+/// member never signs both, because it reports each commit's prepared certificate until the height is decided.
 pub fn hides(report: &Report, next: View, view: View, committed: Point) -> bool {
     let reported = |prepared: &Prepared| prepared.link.height == committed.height && prepared.view >= view;
     view < next && report.decided.height < committed.height && !report.prepared.iter().any(reported)

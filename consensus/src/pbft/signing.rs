@@ -1,4 +1,4 @@
-//! Statements under a remote key: they are persisted with a blank signature, and sent and counted once it is filled in.
+//! Remote signing. A statement is persisted with a blank signature, and is sent and counted once the signer signs it.
 
 use super::reports::signing_bytes;
 use super::{Kind, Message, Pbft, PlantedFault, Prepare, View};
@@ -7,7 +7,7 @@ use witan_types::{Height, Signature};
 
 /// Identifies one of this member's statements. Only votes have a height.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Place {
+pub(super) struct StatementId {
     kind: Kind,
     view: View,
     height: Option<Height>,
@@ -30,8 +30,8 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl Pbft {
-    /// The statement of an own message, if it is blank.
-    fn blank(&self, message: &Message) -> Option<(Place, Unsigned)> {
+    /// The statement to sign for this member's `message`, if the signature is still blank.
+    fn blank(&self, message: &Message) -> Option<(StatementId, Unsigned)> {
         let instance = &self.setup.instance;
         let (kind, view, height, bytes) = match Some(message).filter(|message| is_blank(message))? {
             Message::Prepare(Prepare { vote, .. }) => (
@@ -49,59 +49,59 @@ impl Pbft {
             Message::NewView(it) => (Kind::NewView, it.view, None, it.signing_bytes(instance)),
             _ => return None,
         };
-        Some((Place { kind, view, height }, bytes.into()))
+        Some((StatementId { kind, view, height }, bytes.into()))
     }
 
-    /// Queues the statement that was just written to the record `seq`, if it is blank.
-    pub(super) fn note_blank(&mut self, seq: Seq, message: &Message) {
-        if let Some((place, statement)) = self.blank(message) {
-            self.blanks.push(place, statement);
+    /// Queues the statement just logged as record `seq` for the signer, if its signature is blank.
+    pub(super) fn queue_for_signer(&mut self, seq: Seq, message: &Message) {
+        if let Some((id, statement)) = self.blank(message) {
+            self.blanks.push(id, statement);
             self.blanks.on_recorded(seq);
         }
     }
 
-    /// Queues the restored blank statements.
+    /// Queues the restored unsigned statements for the signer.
     pub(super) fn restore_blanks(&mut self) {
         let promises = &self.promises;
-        let asked = promises.open_view_change().cloned().map(Message::ViewChange);
-        let made = promises.new_view.as_ref().map(|entered| Message::NewView((*entered.given).clone()));
+        let request = promises.open_view_change().cloned().map(Message::ViewChange);
+        let made = promises.new_view.as_ref().map(|entered| Message::NewView((*entered.value).clone()));
         let votes = promises.slots.values().flat_map(|slot| {
-            let prepare = slot.prepare.as_ref().map(|prepare| Message::Prepare(prepare.given.clone()));
+            let prepare = slot.prepare.as_ref().map(|prepare| Message::Prepare(prepare.value.clone()));
             prepare
                 .into_iter()
-                .chain(slot.commit.as_ref().map(|commit| Message::Commit(commit.given.vote.clone())))
+                .chain(slot.commit.as_ref().map(|commit| Message::Commit(commit.value.vote.clone())))
         });
-        let own = asked.into_iter().chain(made).chain(votes);
+        let own = request.into_iter().chain(made).chain(votes);
         let blanks: Vec<_> = own.filter_map(|message| self.blank(&message)).collect();
-        blanks.into_iter().for_each(|(place, statement)| self.blanks.push_durable(place, statement));
+        blanks.into_iter().for_each(|(id, statement)| self.blanks.push_durable(id, statement));
     }
 
-    /// Counts an own message whose record is durable, unless it is blank.
+    /// Counts this member's own message, whose record is durable, unless its signature is blank.
     pub(super) fn count_own(&mut self, message: Message) {
         if !is_blank(&message) || self.rules.0.is(PlantedFault::CountsBlank) {
             self.on_message(self.setup.me, message);
         }
     }
 
-    /// Removes the blank messages from a step's output, and gives up on those of earlier views and stable heights.
+    /// Removes unsigned messages from the step's output, and drops signing requests for old views and stable heights.
     pub(super) fn withhold_blanks(&mut self) {
         self.out.send.retain(|(_, message)| !is_blank(message) || self.rules.0.is(PlantedFault::SendsBlank));
         if self.rules.0.is(PlantedFault::SignsBeforeDurable) {
             self.blanks.on_durable(Seq::MAX);
         }
         let (view, stable) = (self.promises.view, self.tree.root().height);
-        self.blanks.retain(|place| place.view == view && place.height.is_none_or(|height| height > stable));
+        self.blanks.retain(|id| id.view == view && id.height.is_none_or(|height| height > stable));
     }
 
-    /// Sends and counts a statement that the signer has signed. A refused one stays blank, and its promise holds.
+    /// Sends and counts a statement that the signer has signed. A refused statement stays unsent but is still binding.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let signed = self.blanks.take(statement).zip(signature);
-        let Some(message) = signed.and_then(|(place, signature)| self.fill(place, signature)) else { return };
+        let Some(message) = signed.and_then(|(id, signature)| self.fill(id, signature)) else { return };
         let proposal = match &message {
             Message::Prepare(prepare) => self.proposal(&prepare.vote, prepare.leader.is_some()),
             _ => None,
         };
-        // Its record is durable, so it need not wait for later ones.
+        // The statement's record is already durable, so the message need not wait for later records.
         let queued = self.out.send.len();
         self.send_signed(proposal.map_or_else(|| message.clone(), Message::PrePrepare));
         self.out.at_once.extend(self.out.send.drain(queued..));
@@ -110,12 +110,16 @@ impl Pbft {
         }
     }
 
-    /// Fills in a signature. The statement is still the one at its place, because a view has only one there.
-    fn fill(&mut self, Place { kind, height, .. }: Place, signature: Signature) -> Option<Message> {
+    /// Fills in a signature. The statement cannot have been replaced, because a view has only one per kind and height.
+    fn fill(
+        &mut self,
+        StatementId { kind, height, .. }: StatementId,
+        signature: Signature,
+    ) -> Option<Message> {
         let promises = &mut self.promises;
         match kind {
             Kind::Prepare => {
-                let prepare = &mut promises.slots.get_mut(&height?)?.prepare.as_mut()?.given;
+                let prepare = &mut promises.slots.get_mut(&height?)?.prepare.as_mut()?.value;
                 prepare.vote.signature = signature;
                 // A leader's prepare is also the signature of its proposal.
                 prepare.leader =
@@ -123,17 +127,17 @@ impl Pbft {
                 Some(Message::Prepare(prepare.clone()))
             }
             Kind::Commit => {
-                let vote = &mut promises.slots.get_mut(&height?)?.commit.as_mut()?.given.vote;
+                let vote = &mut promises.slots.get_mut(&height?)?.commit.as_mut()?.value.vote;
                 vote.signature = signature;
                 Some(Message::Commit(vote.clone()))
             }
             Kind::ViewChange => {
-                let asked = &mut *promises.view_change.as_mut()?.given;
-                asked.signature = signature;
-                Some(Message::ViewChange(asked.clone()))
+                let request = &mut *promises.view_change.as_mut()?.value;
+                request.signature = signature;
+                Some(Message::ViewChange(request.clone()))
             }
             Kind::NewView => {
-                let made = &mut *promises.new_view.as_mut()?.given;
+                let made = &mut *promises.new_view.as_mut()?.value;
                 made.signature = signature;
                 Some(Message::NewView(made.clone()))
             }

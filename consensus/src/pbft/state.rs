@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! PBFT's persistent state and log records.
 
 use super::certificate::{MAX_PREPARED_BYTES, PreparedCertificate};
 use super::message::{Prepare, Vote};
@@ -10,18 +10,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Height, Wire};
 
-/// A record of the consensus log. What a message promises is in one record, written whole: a crash finds all or nothing.
+/// A record of the consensus log. Each signed message has one atomic record, so a crash never leaves it partly logged.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Record {
-    /// A block that a prepare rests on.
+    /// A block that this member prepared.
     Block(Arc<Block>),
-    /// A prepare given; replaces an earlier one at its height.
+    /// This member's prepare. Supersedes any earlier prepare at the same height.
     Prepare(Prepare),
-    /// A commit given, with the certificate it rests on; replaces an earlier one at its height.
+    /// This member's commit with its prepared certificate. Supersedes any earlier commit at the same height.
     Commit(Commit),
-    /// A view given up; replaces what was recorded of views before.
+    /// This member's request for a view change. Supersedes the previous view-change record.
     ViewChange(Box<ViewChange>),
-    /// A view entered; replaces what was recorded of views before.
+    /// A view that this member entered. Supersedes the records of earlier view changes and new views.
     NewView(Box<NewView>),
 }
 
@@ -30,7 +30,7 @@ impl Wire for Record {
         Block::MAX_BYTES + MAX_PREPARED_BYTES + MAX_VIEW_CHANGE_BYTES + MAX_NEW_VIEW_BYTES;
 }
 
-/// A commit given, with the certificate it rests on.
+/// A member's commit, with the prepared certificate that justifies it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Commit {
     /// The quorum's prepares.
@@ -39,31 +39,31 @@ pub struct Commit {
     pub vote: Vote,
 }
 
-/// Something given, with the record it stands in.
+/// A value with the sequence number of its log record.
 #[derive(Clone, Debug)]
 pub(super) struct Recorded<T> {
     pub(super) seq: Seq,
-    pub(super) given: T,
+    pub(super) value: T,
 }
 
-/// What this member gave at one height.
+/// This member's votes at one height.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Slot {
     /// The last prepare.
     pub(super) prepare: Option<Recorded<Prepare>>,
-    /// The last commit, whose certificate is of the highest view known here.
+    /// The last commit, which has this member's highest-view prepared certificate for the height.
     pub(super) commit: Option<Recorded<Commit>>,
 }
 
 impl Slot {
     /// The last prepare's view and block.
     pub(super) fn prepared(&self) -> Option<(View, BlockId)> {
-        self.prepare.as_ref().map(|prepare| (prepare.given.vote.view, prepare.given.vote.block.id))
+        self.prepare.as_ref().map(|prepare| (prepare.value.vote.view, prepare.value.vote.block.id))
     }
 
     /// The view of the last commit.
     pub(super) fn committed_in(&self) -> Option<View> {
-        self.commit.as_ref().map(|commit| commit.given.vote.view)
+        self.commit.as_ref().map(|commit| commit.value.vote.view)
     }
 
     fn oldest_record(&self) -> Option<Seq> {
@@ -73,76 +73,74 @@ impl Slot {
     }
 }
 
-/// All that this member has promised: the view it is in or asks for, and what it gave at each height above the newest
-/// stable block.
+/// This member's persistent safety state: its view, and its votes at each height above the stable block.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Promises {
-    /// The view it is in, or asks for.
+    /// The current view, or the requested view during a view change.
     pub(super) view: View,
-    /// The new view by which it is in `view`; none in the first, or while it only asks for it.
+    /// The last new view entered, if any. During a view change it belongs to a view below `view`.
     pub(super) new_view: Option<Recorded<Box<NewView>>>,
-    /// The last view change given.
+    /// The last view change that this member signed.
     pub(super) view_change: Option<Recorded<Box<ViewChange>>>,
-    /// By height.
     pub(super) slots: BTreeMap<Height, Slot>,
 }
 
 impl Promises {
-    /// Takes up what a record tells; a block is not for here.
+    /// Replays a log record. Blocks are ignored, because the caller restores them.
     pub(super) fn restore(&mut self, seq: Seq, record: Record) {
         match record {
             Record::Block(_) => {}
-            Record::Prepare(given) => {
-                let slot = self.slots.entry(given.vote.block.height).or_default();
-                slot.prepare = Some(Recorded { seq, given });
+            Record::Prepare(value) => {
+                let slot = self.slots.entry(value.vote.block.height).or_default();
+                slot.prepare = Some(Recorded { seq, value });
             }
-            Record::Commit(given) => {
-                let slot = self.slots.entry(given.vote.block.height).or_default();
-                slot.commit = Some(Recorded { seq, given });
+            Record::Commit(value) => {
+                let slot = self.slots.entry(value.vote.block.height).or_default();
+                slot.commit = Some(Recorded { seq, value });
             }
-            Record::ViewChange(given) => {
-                self.view = self.view.max(given.view);
-                self.view_change = Some(Recorded { seq, given });
+            Record::ViewChange(value) => {
+                self.view = self.view.max(value.view);
+                self.view_change = Some(Recorded { seq, value });
             }
-            Record::NewView(given) => {
-                self.view = self.view.max(given.view);
-                self.new_view = Some(Recorded { seq, given });
+            Record::NewView(value) => {
+                self.view = self.view.max(value.view);
+                self.new_view = Some(Recorded { seq, value });
             }
         }
     }
 
-    /// Whether it takes part in `view`, rather than only asking for it.
+    /// Whether this member has entered `view`, rather than only requested it.
     pub(super) fn is_active(&self) -> bool {
-        let entered = self.new_view.as_ref().map_or(0, |new_view| new_view.given.view);
+        let entered = self.new_view.as_ref().map_or(0, |new_view| new_view.value.view);
         entered == self.view
     }
 
-    /// The height of the block that `view` starts from, if it takes part in it; the first view starts from the base.
+    /// The starting height of the last view entered. 0 for the first view, which starts from the base block.
     pub(super) fn start(&self) -> Height {
-        self.new_view.as_ref().map_or(0, |new_view| new_view.given.decided.header.height)
+        self.new_view.as_ref().map_or(0, |new_view| new_view.value.decided.header.height)
     }
 
-    /// The view change given for the current view, if it is not entered yet.
+    /// This member's request for `view`, if it has not entered that view yet.
     pub(super) fn open_view_change(&self) -> Option<&ViewChange> {
-        let asked = self.view_change.as_ref().map(|asked| &*asked.given);
-        asked.filter(|asked| asked.view == self.view && !self.is_active())
+        let request = self.view_change.as_ref().map(|request| &*request.value);
+        request.filter(|request| request.view == self.view && !self.is_active())
     }
 
-    /// Forgets the heights up to a stable block.
+    /// Discards the votes at heights up to and including `stable`.
     pub(super) fn forget_up_to(&mut self, stable: Height) {
         self.slots = self.slots.split_off(&stable.saturating_add(1));
     }
 
-    /// The oldest record that is still needed of those about heights.
+    /// The oldest prepare or commit record that is still needed.
     pub(super) fn oldest_height_record(&self) -> Option<Seq> {
         self.slots.values().filter_map(Slot::oldest_record).min()
     }
 
-    /// The records of the views: the one by which the view was entered, and the one by which it was asked for, if it was
-    /// not entered.
+    /// The view records that are still needed: the last new view, and the pending view change if there is one.
     pub(super) fn view_records(&self) -> impl Iterator<Item = Seq> {
         let entered = self.new_view.as_ref().map(|entered| entered.seq);
-        let asked = self.open_view_change().and_then(|_| self.view_change.as_ref().map(|asked| asked.seq));
-        entered.into_iter().chain(asked)
+        let request =
+            self.open_view_change().and_then(|_| self.view_change.as_ref().map(|request| request.seq));
+        entered.into_iter().chain(request)
     }
 }

@@ -1,5 +1,4 @@
-//! Staying together: missing blocks are fetched, members that fell behind get what they lack, what may be lost is said
-//! again.
+//! Catching up: fetching missing blocks, sending certificates to lagging members, and retransmission.
 
 use super::message::{Hello, Message, PrePrepare, Vote};
 use super::pacemaker::Timer;
@@ -13,15 +12,15 @@ use std::sync::Arc;
 use witan_types::{Height, ValidatorIndex};
 
 impl Pbft {
-    /// Blocks that must be held: the newest final one, and those that the view proposes again.
+    /// The blocks that this member needs: the newest final block, and those that the view re-proposes.
     fn goals(&self) -> Vec<Goal> {
         let target = self.target.iter().map(|target| (target.block.id, target.holders));
         let chosen = self.chosen.values().copied();
         target.chain(chosen).map(|(block, holders)| Goal { block, holders, builder: None }).collect()
     }
 
-    /// Moves proposals that wait among the final blocks, if they turned out to be what is needed.
-    pub(super) fn keep_final_held(&mut self) {
+    /// Takes missing final or re-proposed blocks from the buffered proposals, which saves fetching them.
+    pub(super) fn adopt_buffered_blocks(&mut self) {
         for goal in self.goals() {
             while let Some(missing) = self.fetching.missing_below(&self.tree, goal.block) {
                 let Some(held) = self.held.values().find(|held| held.id == missing) else { break };
@@ -30,36 +29,36 @@ impl Pbft {
         }
     }
 
-    /// Puts into the tree what reaches it.
+    /// Moves detached blocks into the tree once their parents are in it.
     pub(super) fn attach(&mut self) {
-        self.keep_final_held();
+        self.adopt_buffered_blocks();
         let behind = self.fetching.attach(&mut self.tree);
         self.out.behind = self.out.behind.max(behind);
     }
 
-    /// Asks for what is missing and was not asked for yet.
+    /// Requests missing blocks that have not been requested yet.
     pub(super) fn fetch_missing(&mut self) {
-        // A block that was only just committed may be on its way: votes are small, and often faster.
+        // A block that was just committed may still be in transit, because small votes often overtake their block.
         let newest = self.target.as_ref().map(|target| target.block);
         let next = self.decided.height.saturating_add(1);
         let may_be_coming = |id| newest.is_some_and(|block| block.id == id && block.height <= next);
-        let questions = self.fetching.ask(&self.tree, self.setup.me, &self.goals(), may_be_coming);
-        self.send_questions(questions);
+        let requests = self.fetching.ask(&self.tree, self.setup.me, &self.goals(), may_be_coming);
+        self.send_fetches(requests);
         if self.fetching.is_waiting() && !self.running.fetch {
             self.running.fetch = true;
             self.out.timers.push((Timer::Fetch, self.setup.base_timeout / 4));
         }
     }
 
-    /// Asks the next member for each block that did not come.
-    pub(super) fn ask_again(&mut self) {
+    /// Requests each block that is still missing from its next holder.
+    pub(super) fn retry_fetches(&mut self) {
         self.running.fetch = false;
-        let questions = self.fetching.ask_again(&self.tree, self.setup.me, &self.goals());
-        self.send_questions(questions);
+        let requests = self.fetching.ask_again(&self.tree, self.setup.me, &self.goals());
+        self.send_fetches(requests);
     }
 
-    fn send_questions(&mut self, questions: Vec<(ValidatorIndex, Fetch)>) {
-        let messages = questions.into_iter().map(|(holder, fetch)| (To::One(holder), Message::Fetch(fetch)));
+    fn send_fetches(&mut self, requests: Vec<(ValidatorIndex, Fetch)>) {
+        let messages = requests.into_iter().map(|(holder, fetch)| (To::One(holder), Message::Fetch(fetch)));
         self.out.send.extend(messages);
     }
 
@@ -72,7 +71,8 @@ impl Pbft {
         self.out.send.extend(answer.map(|answer| (To::One(from), answer)));
     }
 
-    /// A peer's tree starts above what was asked: sealed blocks fill the gap. Its word is a hint, for the host to check.
+    /// A peer no longer holds a requested block. Hints to the host that it should fetch sealed blocks up to `stable`,
+    /// which is the peer's unverified claim.
     pub(super) fn on_gone(&mut self, stable: Height) {
         if self.fetching.is_waiting() && stable > self.decided.height {
             self.out.behind = self.out.behind.max(Some(stable));
@@ -81,18 +81,18 @@ impl Pbft {
 
     pub(super) fn on_hello(&mut self, from: ValidatorIndex, hello: Hello) {
         if hello.view > self.entered_view() || hello.decided > self.decided.height {
-            self.greet(To::One(from));
+            self.request_catch_up(To::One(from));
         }
         if hello.view < self.entered_view() || hello.decided < self.decided.height {
-            self.answer(from, hello.view, hello.decided);
+            self.send_catch_up(from, hello.view, hello.decided);
         }
     }
 
-    /// Says how far it is, so that whoever is further says what is missing.
-    pub(super) fn greet(&mut self, to: To) {
+    /// Sends a [`Hello`], which peers that are ahead answer with certificates. Rate-limited unless it is a broadcast.
+    pub(super) fn request_catch_up(&mut self, to: To) {
         if let To::One(member) = to {
             let (now, gap) = (self.now, self.setup.base_timeout / 2);
-            if member == self.setup.me || !self.greeted.is_due(member, now, gap) {
+            if member == self.setup.me || !self.hello_limit.is_due(member, now, gap) {
                 return;
             }
         }
@@ -100,38 +100,39 @@ impl Pbft {
         self.out.send.push((to, Message::Hello(hello)));
     }
 
-    /// Gives a member that took part in `view` and decided up to a height what it lacks, at most so often.
-    pub(super) fn answer(&mut self, member: ValidatorIndex, view: View, decided: Height) {
-        let lacks_view = self.promises.new_view.as_ref().filter(|entered| entered.given.view > view);
+    /// Sends `member` the new view and the final certificate, if they are above its `view` and `decided` height
+    /// respectively. Replies at most once per half base timeout.
+    pub(super) fn send_catch_up(&mut self, member: ValidatorIndex, view: View, decided: Height) {
+        let lacks_view = self.promises.new_view.as_ref().filter(|entered| entered.value.view > view);
         let lacks_final = decided < self.decided.height && self.last_final.finality != Finality::Base;
         let (now, gap) = (self.now, self.setup.base_timeout / 2);
         let lacks = lacks_view.is_some() || lacks_final;
-        if member == self.setup.me || !lacks || !self.answered.is_due(member, now, gap) {
+        if member == self.setup.me || !lacks || !self.catch_up_limit.is_due(member, now, gap) {
             return;
         }
-        let new_view = lacks_view.map(|entered| Message::NewView((*entered.given).clone()));
+        let new_view = lacks_view.map(|entered| Message::NewView((*entered.value).clone()));
         let newest = lacks_final.then(|| Message::Final(self.last_final.clone()));
         self.out.send.extend(new_view.into_iter().chain(newest).map(|message| (To::One(member), message)));
     }
 
-    /// Says again what was said in this view and may be lost. It is on disk, or goes there before this leaves.
+    /// Retransmits the pending view change, or else this view's undecided votes. The host sends them only once durable.
     pub(super) fn resend(&mut self, to: To) {
-        if let Some(asked) = self.promises.open_view_change() {
+        if let Some(request) = self.promises.open_view_change() {
             if !self.is_report_truncated() {
-                self.out.send.push((to, Message::ViewChange(asked.clone())));
+                self.out.send.push((to, Message::ViewChange(request.clone())));
             }
             return;
         }
         let above = self.promises.slots.range(self.decided.height.saturating_add(1)..);
-        let again: Vec<Message> = above.flat_map(|(_, slot)| self.given(slot)).collect();
+        let again: Vec<Message> = above.flat_map(|(_, slot)| self.own_messages(slot)).collect();
         self.out.send.extend(again.into_iter().map(|message| (to, message)));
     }
 
-    /// What was given at a height in this view.
-    fn given(&self, slot: &Slot) -> Vec<Message> {
+    /// This member's messages for one height in the current view.
+    fn own_messages(&self, slot: &Slot) -> Vec<Message> {
         let view = self.promises.view;
-        let prepare = slot.prepare.as_ref().map(|prepare| &prepare.given).filter(|it| it.vote.view == view);
-        let commit = slot.commit.as_ref().map(|commit| &commit.given.vote).filter(|vote| vote.view == view);
+        let prepare = slot.prepare.as_ref().map(|prepare| &prepare.value).filter(|it| it.vote.view == view);
+        let commit = slot.commit.as_ref().map(|commit| &commit.value.vote).filter(|vote| vote.view == view);
         let prepare = prepare.map(|prepare| match self.proposal(&prepare.vote, prepare.leader.is_some()) {
             Some(proposal) => Message::PrePrepare(proposal),
             None => Message::Prepare(prepare.clone()),
@@ -139,7 +140,7 @@ impl Pbft {
         prepare.into_iter().chain(commit.cloned().map(Message::Commit)).collect()
     }
 
-    /// The proposal in which this member said its prepare, if it was one.
+    /// Rebuilds the pre-prepare that carried `prepare`, if this member proposed the block.
     pub(super) fn proposal(&self, prepare: &Vote, was_proposed: bool) -> Option<PrePrepare> {
         let block = &self.tree.get(prepare.block.id)?.block;
         let is_own = was_proposed && self.leader(prepare.block.height) == self.setup.me;

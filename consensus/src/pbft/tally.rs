@@ -1,22 +1,22 @@
-//! Counting: one vote an author, height and view, and the proof against whoever gives two.
+//! Vote tallies. Each author counts once per height and view, and conflicting votes are detected.
 
 use super::message::Vote;
 use super::rules::{Point, View};
 use std::collections::BTreeMap;
 use witan_types::{Height, QuorumSignatures, ValidatorIndex};
 
-/// How many views before and after the current one are counted. Beyond, votes are dropped: new views, which members send
-/// again, carry whoever is further behind.
+/// The number of views before and after the current view for which votes are counted. Other votes are dropped: a member
+/// that lags further catches up through a retransmitted new-view message.
 pub const VIEW_WINDOW: View = 8;
 
-/// What became of a vote.
+/// The result of adding a vote to a tally.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Counted {
-    /// Counted.
+    /// The author's first vote at this height in this view.
     New,
-    /// Counted before: its author may lack something.
-    Again,
-    /// Its author voted for another block at that height in that view.
+    /// A duplicate, which suggests that the author is missing a certificate.
+    Duplicate,
+    /// Equivocation. Holds the author's earlier vote for a different block at the same height and view.
     Conflicts(Vote),
 }
 
@@ -34,7 +34,7 @@ impl Votes {
                 authors.insert(from, vote.clone());
                 Counted::New
             }
-            Some(earlier) if earlier.block == vote.block => Counted::Again,
+            Some(earlier) if earlier.block == vote.block => Counted::Duplicate,
             Some(earlier) => Counted::Conflicts(earlier.clone()),
         }
     }
@@ -46,7 +46,7 @@ impl Votes {
             .filter_map(move |(_, authors)| authors.get(&author))
     }
 
-    /// The signatures for a block in a view, if a quorum gave them.
+    /// The signatures for `block` in `view`, if they form a quorum.
     pub(super) fn certify(&self, view: View, block: Point, quorum: usize) -> Option<QuorumSignatures> {
         let authors = self.votes.get(&(block.height, view))?;
         let for_block = || authors.iter().filter(|(_, vote)| vote.block == block);
@@ -59,7 +59,7 @@ impl Votes {
         self.votes.values().filter_map(move |authors| authors.get(&author))
     }
 
-    /// Forgets what no longer matters.
+    /// Discards the votes below `height` and those from views before `view`.
     pub(super) fn keep_from(&mut self, height: Height, view: View) {
         self.votes = self.votes.split_off(&(height, 0));
         self.votes.retain(|(_, counted), _| *counted >= view);

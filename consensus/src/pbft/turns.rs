@@ -1,9 +1,9 @@
-//! How long a leader's turn may take, given how long the other leaders' turns take.
+//! Time limits on a leader's turn, relative to the turns of the other leaders.
 //!
-//! Each decision restarts the progress timer, so a leader that proposes just in time could stall the group for its whole
-//! turn, in every rotation. Each member therefore measures every leader's pace and cuts the turns of one that is much
-//! slower than its peers, in the spirit of Aardvark (Clement et al., NSDI 2009). This is local policy: it only decides
-//! when a member asks for a view change, which is always safe.
+//! Each decision restarts the progress timer, so a leader that proposes just in time could stall the group for its
+//! whole turn, in every rotation. Each member therefore measures every leader's pace and cuts the turns of one that is
+//! much slower than its peers, in the spirit of Aardvark (Clement et al., NSDI 2009). This is local policy: it only
+//! decides when a member asks for a view change, which is always safe.
 
 use super::pacemaker::{TURN_HEIGHTS, leader_of};
 use super::rules::View;
@@ -12,16 +12,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{Height, ValidatorIndex};
 
-/// The most base timeouts that any turn may take while work waits. Local networks with a long block time make four blocks
-/// per timeout, and need eight.
+/// Maximum waiting time in any turn, in base timeouts. Local networks with a long block time produce four blocks per
+/// base timeout, so their turns need eight base timeouts.
 const TURN_TIMEOUTS: u32 = 10;
-/// A leader is slow if its turns take this percentage of the reference turn, and more than a base timeout.
+/// A leader is slow if its turns exceed both this percentage of [`Turns::reference`] and the base timeout.
 const SLOW_PERCENT: u32 = 150;
-/// A slow leader's turn is cut at this percentage of the reference turn,
+/// The time limit of a slow leader's turn, in percent of [`Turns::reference`].
 const LIMIT_PERCENT: u32 = 125;
-/// but no sooner than this percentage of the base timeout.
+/// The minimum time limit of a slow leader's turn, in percent of the base timeout.
 const MIN_LIMIT_PERCENT: u32 = 25;
-/// Members measure slightly different times. At this percentage of both thresholds, a member follows one that reached them.
+/// Members measure slightly different times, so a member joins a peer's view change once its own measurements reach
+/// this percentage of both the slowness threshold and the time limit.
 const FOLLOW_PERCENT: u32 = 80;
 /// The weight that a leader's earlier turns keep when another is added, in percent.
 const DECAY_PERCENT: u32 = 75;
@@ -56,15 +57,15 @@ impl Pace {
 #[derive(Clone, Copy, Debug, Default)]
 struct Turn {
     view: View,
-    /// The decided height when it began.
+    /// The decided height when the turn began.
     from: Height,
-    /// The heights decided in it so far.
+    /// The number of heights decided in the turn so far.
     heights: Height,
-    /// The time spent waiting for its decisions. Time without work does not count.
+    /// The time spent waiting for decisions. Idle time does not count.
     waited: Duration,
-    /// When it is cut, if its leader is slow.
+    /// The waiting time at which the turn is cut short. Set only if the leader is slow.
     limit: Option<Duration>,
-    /// From when other members may cut it, if its leader is slow or nearly so.
+    /// The waiting time from which this member joins a single peer's view change. Set for a (nearly) slow leader.
     follow_after: Option<Duration>,
 }
 
@@ -90,7 +91,7 @@ impl Turns {
             if (turn.view, number(turn.from)) == (view, number(decided)) {
                 return;
             }
-            // A turn without a block is a timeout, and one that this member did not wait for says nothing.
+            // Skip turns that give no measure of pace: those without a block (timeouts) or without any waiting.
             if turn.heights > 0 && !turn.waited.is_zero() {
                 self.paces.entry(leader(turn.view, turn.from)).or_default().add(turn.waited, turn.heights);
             }
@@ -110,8 +111,8 @@ impl Turns {
         ((pace.full_turn() > slow).then_some(limit), is_nearly_slow.then(|| percent(limit, FOLLOW_PERCENT)))
     }
 
-    /// The turn of the (f + 1)-th slowest leader. Byzantine members cannot raise it above every honest leader's, and at
-    /// most f leaders are slower, so a network that is slow as a whole has no slow leader.
+    /// The turn duration of the (f + 1)-th slowest leader. Byzantine members cannot raise it above that of the slowest
+    /// honest leader. At most f leaders are slower, so in a uniformly slow network no leader counts as slow.
     fn reference(&self, setup: &Setup) -> Option<Duration> {
         let mut turns: Vec<Duration> = self.paces.values().map(Pace::full_turn).collect();
         turns.sort_unstable_by(|a, b| b.cmp(a));
@@ -136,7 +137,7 @@ impl Turns {
         self.current.and_then(|turn| Some(turn.limit?.saturating_sub(turn.waited)))
     }
 
-    /// Whether the turn has used up its time, or may have for members that measured a little more.
+    /// Whether the turn is so close to its time limit that other members may already consider it over.
     pub(super) fn is_nearly_over(&self, setup: &Setup) -> bool {
         let is_due = |turn: Turn| turn.follow_after.is_some_and(|after| turn.waited >= after);
         self.left(setup) <= setup.base_timeout || self.current.is_some_and(is_due)

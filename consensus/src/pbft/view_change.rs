@@ -1,4 +1,4 @@
-//! From view to view: giving one up, reporting what is known, starting the next from what a quorum reported.
+//! View changes: leaving a view, reporting prepared blocks, and starting the next view from a quorum of reports.
 
 use super::certificate::Kind;
 use super::message::{Message, Vote};
@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use witan_types::{SignerSet, ValidatorIndex};
 
 impl Pbft {
-    /// Gives the view up, and every one below `next`. What is known goes to disk before it is reported.
-    pub(super) fn give_up(&mut self, next: View) {
+    /// Leaves all views below `next` and broadcasts a view change, which is persisted first.
+    pub(super) fn start_view_change(&mut self, next: View) {
         if !rules::may_give_up(self.promises.view, next) {
             return;
         }
         let Some((decided, prepared)) = self.report() else {
-            // Catching up shortens the report. Each decision restarts the progress timer; the other one restarts here.
+            // The report is too long until this member catches up. Restart the new-view timer to retry later. The
+            // progress timer restarts with each decision.
             self.running.new_view = None;
             return;
         };
@@ -27,64 +28,65 @@ impl Pbft {
         self.failures = self.failures.saturating_add(1);
         self.promises.view = next;
         self.start_view();
-        let asked = ViewChange::sign(&self.setup.instance, &self.setup.key, next, decided, prepared);
-        let said = Message::ViewChange(asked.clone());
-        let given = Box::new(asked);
-        let seq = self.promise(Record::ViewChange(given.clone()), said.clone(), said);
-        self.promises.view_change = Some(Recorded { seq, given });
+        let request = ViewChange::sign(&self.setup.instance, &self.setup.key, next, decided, prepared);
+        let message = Message::ViewChange(request.clone());
+        let value = Box::new(request);
+        let seq = self.persist_and_send(Record::ViewChange(value.clone()), message.clone(), message);
+        self.promises.view_change = Some(Recorded { seq, value });
     }
 
     pub(super) fn on_view_change(&mut self, from: ValidatorIndex, change: ViewChange) {
-        if !self.is_grounded(&change.decided) {
+        if !self.matches_base(&change.decided) {
             return;
         }
         self.check_view_change(from, &change);
         self.on_final(change.decided.clone());
         let decided = change.decided.header.height;
         if change.view <= self.entered_view() {
-            return self.answer(from, change.view.saturating_sub(1), decided);
+            return self.send_catch_up(from, change.view.saturating_sub(1), decided);
         }
         if decided < self.decided.height {
-            self.answer(from, self.entered_view(), decided);
+            self.send_catch_up(from, self.entered_view(), decided);
         }
         let known = self.view_changes.get(&from).map_or(0, |known| known.view);
         if change.view > known {
             self.view_changes.insert(from, change);
         }
-        self.join();
+        self.join_view_change();
         self.try_new_view();
     }
 
-    /// Gives the view up with f + 1 others, at least one of whom is honest (section 4.5.2): for the highest view that so
-    /// many ask for.
+    /// Joins a view change that f + 1 others request, since at least one of them is honest (section 4.5.2). The target
+    /// is the highest view that f + 1 requests reach.
     ///
-    /// Whoever takes part in a view counts only those who were no further behind, when they asked, than blocks are under way
-    /// at once. Others may have fallen behind a view that works, and a liar who joined one of them would end it. If f + 1 ask with
-    /// such ones among them, this member's own timer starts ([`Pbft::is_asked_to_leave`]), and ends the view if nothing is decided.
+    /// While active in a view, this member ignores requests whose decided height is more than [`IN_FLIGHT`] below its
+    /// own. Their senders may merely lag in a working view, which Byzantine members could end by joining them. If f + 1
+    /// is reached only with such requests, the progress timer starts ([`Pbft::is_asked_to_leave`]), and ends the view
+    /// unless a block is decided.
     ///
-    /// Once the leader's turn is as good as over, one other is enough for the next view: members come to that a little apart, and where
-    /// one is dead, the first to leave takes the quorum along.
-    fn join(&mut self) {
+    /// When the leader's turn is nearly over, a single request is enough to move to the next view. Members reach the
+    /// time limit at slightly different moments, and if a member is down, the first to leave may break the quorum.
+    fn join_view_change(&mut self) {
         let (is_active, oldest) = (self.promises.is_active(), self.decided.height.saturating_sub(IN_FLIGHT));
         let counts = |change: &ViewChange| !is_active || change.decided.header.height >= oldest;
         let view = self.promises.view;
-        let is_left = |change: &ViewChange| counts(change) && change.view > view;
+        let has_left = |change: &ViewChange| counts(change) && change.view > view;
         if let Some(next) = self.asked_by_others(counts) {
-            self.give_up(next);
+            self.start_view_change(next);
         } else if is_active
             && self.turns.is_nearly_over(&self.setup)
-            && self.view_changes.values().any(is_left)
+            && self.view_changes.values().any(has_left)
         {
-            self.give_up(view.saturating_add(1));
+            self.start_view_change(view.saturating_add(1));
         }
     }
 
-    /// Whether f + 1 others want to leave the view that it takes part in.
+    /// Whether f + 1 other members request a view above the current view.
     pub(super) fn is_asked_to_leave(&self) -> bool {
         self.asked_by_others(|_| true).is_some_and(|next| next > self.promises.view)
     }
 
-    /// The highest view that f + 1 others ask for, of those that count.
+    /// The highest view v such that f + 1 others request v or higher, among the requests that `counts` accepts.
     fn asked_by_others(&self, counts: impl Fn(&ViewChange) -> bool) -> Option<View> {
         let others = self.view_changes.iter().filter(|(from, _)| **from != self.setup.me);
         let mut views: Vec<View> =
@@ -93,13 +95,13 @@ impl Pbft {
         views.get(self.setup.committee.max_faulty()).copied()
     }
 
-    /// How many ask for this view or a later one: if a quorum, the new view is due.
+    /// Whether this member awaits a new view, and a quorum has requested that view or a later one.
     pub(super) fn is_new_view_due(&self) -> bool {
         let asking = self.view_changes.values().filter(|change| change.view >= self.promises.view);
         !self.promises.is_active() && asking.count() >= self.setup.committee.quorum()
     }
 
-    /// Makes the new view, if a quorum asks for it and it is this member's to make.
+    /// Signs and broadcasts the new view, if a quorum has requested it and this member is its first leader.
     fn try_new_view(&mut self) {
         let view = self.promises.view;
         let asking = || self.view_changes.iter().filter(|(_, change)| change.view == view);
@@ -107,7 +109,7 @@ impl Pbft {
             return;
         }
         let Some(start) = asking().map(|(_, change)| change.decided.point()).max() else { return };
-        if NewView::maker(view, start, self.setup.committee.size()) == self.setup.me {
+        if NewView::first_leader(view, start, self.setup.committee.size()) == self.setup.me {
             let asking: BTreeMap<ValidatorIndex, ViewChange> =
                 asking().map(|(from, change)| (*from, change.clone())).collect();
             let made = NewView::sign(&self.setup.instance, &self.setup.key, view, &asking);
@@ -117,11 +119,11 @@ impl Pbft {
         }
     }
 
-    /// Follows a new view. Whoever made it, what it chooses follows from what a quorum signed.
+    /// Enters a new view. The sender need not be trusted: the re-proposed blocks follow from a quorum's signed reports.
     pub(super) fn on_new_view(&mut self, new_view: NewView) {
         if new_view.view > self.entered_view()
             && new_view.view >= self.promises.view
-            && self.is_grounded(&new_view.decided)
+            && self.matches_base(&new_view.decided)
         {
             self.on_final(new_view.decided.clone());
             self.enter(new_view, false);
@@ -130,20 +132,20 @@ impl Pbft {
 
     fn enter(&mut self, new_view: NewView, is_own: bool) {
         self.promises.view = new_view.view;
-        let given = Box::new(new_view);
-        let seq = self.write(Record::NewView(given.clone()));
+        let value = Box::new(new_view);
+        let seq = self.write(Record::NewView(value.clone()));
         if is_own {
-            let made = Message::NewView((*given).clone());
-            self.note_blank(seq, &made);
+            let made = Message::NewView((*value).clone());
+            self.queue_for_signer(seq, &made);
             self.out.send.push((crate::engine::To::All, made));
         }
-        self.promises.new_view = Some(Recorded { seq, given });
+        self.promises.new_view = Some(Recorded { seq, value });
         let view = self.promises.view;
         self.view_changes.retain(|_, change| change.view > view);
         self.start_view();
     }
 
-    /// Leaves behind what belonged to an earlier view, and takes up what this one must propose again.
+    /// Discards the state of earlier views, and derives the blocks that the current view must re-propose.
     pub(super) fn start_view(&mut self) {
         let view = self.promises.view;
         self.accepted.clear();
@@ -152,20 +154,20 @@ impl Pbft {
         self.held.retain(|_, held| held.view >= view);
         self.wanted = None;
         self.forget_votes();
-        let Some(entered) = self.promises.new_view.as_ref().filter(|entered| entered.given.view == view)
+        let Some(entered) = self.promises.new_view.as_ref().filter(|entered| entered.value.view == view)
         else {
             return;
         };
-        let Some((_, chosen)) = self.rules.choose(&entered.given.reports()) else { return };
+        let Some((_, chosen)) = self.rules.choose(&entered.value.reports()) else { return };
         let holders = |point: Point| -> SignerSet {
-            let of_it = entered.given.prepared.iter().filter(|proof| proof.prepared().link.point() == point);
-            of_it.flat_map(|proof| proof.signatures.signers.iter()).collect()
+            let proofs = entered.value.prepared.iter().filter(|proof| proof.prepared().link.point() == point);
+            proofs.flat_map(|proof| proof.signatures.signers.iter()).collect()
         };
         let above = chosen.iter().filter(|link| link.height > self.decided.height);
         self.chosen = above.map(|link| (link.height, (link.id, holders(link.point())))).collect();
     }
 
-    /// What was prepared in this view, before a restart perhaps, is accepted already.
+    /// Rebuilds `accepted` from this member's logged prepares in the current view, which may predate a restart.
     pub(super) fn restore_accepted(&mut self) {
         let view = self.promises.view;
         let mut below = Point { height: self.decided.height, id: self.decided.id };
@@ -180,7 +182,7 @@ impl Pbft {
         }
     }
 
-    /// No honest member commits a block and then reports that it knows of none at that height.
+    /// Reports evidence if the author's view change omits this commit, which an honest member's never does.
     pub(super) fn check_commit(&mut self, from: ValidatorIndex, vote: &Vote) {
         let change = self
             .view_changes

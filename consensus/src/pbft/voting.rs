@@ -5,16 +5,16 @@ use super::message::{Message, PrePrepare, Prepare, Vote, WINDOW};
 use super::rules::{Link, Point};
 use super::state::{Commit, Record, Recorded};
 use super::tally::{Counted, VIEW_WINDOW};
-use super::{FinalCertificate, Finality, Held, Pbft, Target};
+use super::{BufferedProposal, FinalCertificate, Finality, Pbft, Target};
 use crate::engine::{Draft, To, Turn, Verdict};
 use crate::tree::Kept;
 use std::sync::Arc;
 use witan_types::{Block, Height, Signature, ValidatorIndex};
 
-/// How many heights a leader has under way above the newest decided block. More would not be faster: they share links
-/// and processors.
+/// Maximum number of heights that a leader proposes above the newest decided block. A deeper pipeline would not be
+/// faster, because all heights share the same network links and CPUs.
 pub const IN_FLIGHT: Height = 4;
-/// How many decided heights votes are remembered for: whoever sends one again may lack something.
+/// The number of decided heights whose votes are kept, so that a retransmitted vote reveals a lagging member.
 const KEPT_HEIGHTS: Height = 8;
 
 impl Pbft {
@@ -24,7 +24,7 @@ impl Pbft {
         accepted.unwrap_or(Point { height: self.decided.height, id: self.decided.id })
     }
 
-    /// The leader asks for a payload for each height of its turn, a few ahead of what is decided.
+    /// Requests a payload from the host for the next height that this member leads, up to [`IN_FLIGHT`] heights ahead.
     pub(super) fn want_payload(&mut self) {
         let turn = self.turn();
         if turn.is_some() && turn != self.wanted {
@@ -57,11 +57,11 @@ impl Pbft {
             parent: parent.id,
             parent_time_ms: parent.time_ms,
             ancestors: blocks.map(|kept| Arc::clone(&kept.block)).collect(),
-            at_once: false, // Every height becomes final by its own votes.
+            at_once: false, // No block needs a descendant to become final.
         })
     }
 
-    /// Proposes: that it did is on disk before the proposal leaves.
+    /// Proposes a block. The proposal is durable before it is sent.
     pub(super) fn propose(&mut self, turn: &Turn, draft: Draft) {
         if self.wanted.take_if(|wanted| wanted.is_place_of(turn)).is_none() {
             return;
@@ -82,9 +82,9 @@ impl Pbft {
             return;
         }
         let slot = self.promises.slots.get(&height);
-        let given = slot.and_then(|slot| slot.prepare.as_ref()).map(|prepare| &prepare.given);
-        if let Some(given) = given.filter(|given| given.vote.view == view && given.vote.block.id == id) {
-            let again = Message::Prepare(given.clone());
+        let own = slot.and_then(|slot| slot.prepare.as_ref()).map(|prepare| &prepare.value);
+        if let Some(own) = own.filter(|own| own.vote.view == view && own.vote.block.id == id) {
+            let again = Message::Prepare(own.clone());
             self.out.send.push((To::One(from), again));
             return;
         }
@@ -92,14 +92,17 @@ impl Pbft {
             self.held.remove(&height);
             self.accepted.remove(&height);
         }
-        // The earliest view's: the views to come have no end, and who leads one of them must not take this one's place.
+        // Prefer the lowest view, or any member could displace this proposal by proposing in a future view it leads.
         if self.held.get(&height).is_none_or(|held| view < held.view) {
-            self.keep_final_held();
-            self.held.insert(height, Held { view, id, block, signature, asked: false, verdict: None });
+            self.adopt_buffered_blocks();
+            self.held.insert(
+                height,
+                BufferedProposal { view, id, block, signature, validation_requested: false, verdict: None },
+            );
         }
     }
 
-    /// Accepts what the view proposes, height by height, each on top of the one below.
+    /// Prepares the view's blocks in order of height, until one is missing or cannot be prepared yet.
     pub(super) fn accept_heights(&mut self) {
         if !self.takes_part() {
             return;
@@ -112,14 +115,14 @@ impl Pbft {
         }
     }
 
-    /// Accepts the view's block at `height`, if there is one that stands on `below` and it may be prepared.
+    /// Prepares the view's block at `height`, if the block extends `below` and the safety rules allow it.
     fn accept_on(&mut self, below: Point, height: Height) -> Option<Point> {
         if !self.may_vote_at(height) {
             return None;
         }
         let (block, leader) = match self.chosen.get(&height) {
             Some((id, _)) => (Arc::clone(&self.tree.get(*id)?.block), None),
-            None => self.approved(below, height)?,
+            None => self.validated_proposal(below, height)?,
         };
         let (view, link) = (self.promises.view, link(&block.header));
         let before = self.promises.slots.get(&height).and_then(|slot| slot.prepared());
@@ -130,25 +133,29 @@ impl Pbft {
         Some(link.point())
     }
 
-    /// The leader's block at `height`, once the ledger has approved it.
-    fn approved(&mut self, below: Point, height: Height) -> Option<(Arc<Block>, Option<Signature>)> {
+    /// Requests validation of the proposal at `height`, and once it is valid returns its block and signature.
+    fn validated_proposal(
+        &mut self,
+        below: Point,
+        height: Height,
+    ) -> Option<(Arc<Block>, Option<Signature>)> {
         let view = self.promises.view;
         let parent_time_ms = self.tree.place(below.id)?.time_ms;
         let needs_parent = self.rules.needs_parent();
         let held = self.held.get_mut(&height).filter(|held| held.view == view)?;
         let header = &held.block.header;
         if needs_parent && header.parent != below.id {
-            return None; // A liar may have shown this member another block below; the true one can still be decided.
+            return None; // Keep the proposal: the leader may have equivocated, and this parent may yet be decided.
         }
         if header.time_ms <= parent_time_ms {
             held.verdict = Some(Verdict::Never);
-        } else if !std::mem::replace(&mut held.asked, true) {
+        } else if !std::mem::replace(&mut held.validation_requested, true) {
             self.out.validate.push(Arc::clone(&held.block));
         }
         (held.verdict == Some(Verdict::Valid)).then(|| (Arc::clone(&held.block), Some(held.signature)))
     }
 
-    /// Prepares a block. It and the promise go to disk first. A leader says so by its proposal.
+    /// Persists a block and this member's prepare for it, then sends the prepare. A leader sends `proposal` instead.
     fn accept(
         &mut self,
         link: &Link,
@@ -158,22 +165,22 @@ impl Pbft {
     ) {
         let (view, height) = (self.promises.view, link.height);
         self.tree.insert(link.id, Kept { block, seq: None });
-        self.keep(link.id);
+        self.persist_block(link.id);
         let vote = Vote::sign(&self.setup.instance, &self.setup.key, Kind::Prepare, view, link.point());
         let prepare = Prepare { vote, leader };
         self.accepted.insert(height, link.id);
         let counted = Message::Prepare(prepare.clone());
-        let said = proposal.map_or_else(|| counted.clone(), Message::PrePrepare);
+        let message = proposal.map_or_else(|| counted.clone(), Message::PrePrepare);
         if self.rules.prepare_is_saved() {
-            let seq = self.promise(Record::Prepare(prepare.clone()), said, counted);
-            self.promises.slots.entry(height).or_default().prepare = Some(Recorded { seq, given: prepare });
+            let seq = self.persist_and_send(Record::Prepare(prepare.clone()), message, counted);
+            self.promises.slots.entry(height).or_default().prepare = Some(Recorded { seq, value: prepare });
         } else {
-            self.out.send.push((To::All, said));
+            self.out.send.push((To::All, message));
             self.on_message(self.setup.me, counted);
         }
     }
 
-    /// Commits what a quorum prepared, height by height. The certificate goes to disk first.
+    /// Commits the blocks that a quorum has prepared, in order of height. Each prepared certificate is persisted first.
     pub(super) fn commit_prepared(&mut self) {
         if !self.takes_part() {
             return;
@@ -203,11 +210,11 @@ impl Pbft {
         let (view, block) = (certificate.view, point(&certificate.header));
         let vote = Vote::sign(&self.setup.instance, &self.setup.key, Kind::Commit, view, block);
         self.announce(view, block.height, || Message::Prepared(certificate.clone()));
-        let said = Message::Commit(vote.clone());
+        let message = Message::Commit(vote.clone());
         let commit = Commit { certificate, vote };
-        let seq = self.promise(Record::Commit(commit.clone()), said.clone(), said);
+        let seq = self.persist_and_send(Record::Commit(commit.clone()), message.clone(), message);
         let slot = self.promises.slots.entry(block.height).or_default();
-        slot.commit = Some(Recorded { seq, given: commit });
+        slot.commit = Some(Recorded { seq, value: commit });
     }
 
     pub(super) fn on_prepare(&mut self, from: ValidatorIndex, prepare: &Prepare) {
@@ -231,24 +238,24 @@ impl Pbft {
                     let certificate = || FinalCertificate { header, finality: finality.clone() };
                     self.announce(vote.view, vote.block.height, || Message::Final(certificate()));
                 }
-                self.aim_for(Target { block: vote.block, holders, finality });
+                self.raise_target(Target { block: vote.block, holders, finality });
             }
         }
     }
 
-    /// Counts a vote. It also tells how far its author is: one that says an old thing again, or is far behind, lacks
-    /// what we have; one that is ahead has what we lack.
+    /// Counts a vote and uses it to detect lag. An author that repeats a vote for a decided height, is far behind or is
+    /// in an older view is sent catch-up certificates. An author in a later view or far ahead is asked for them.
     fn on_vote(&mut self, kind: Kind, from: ValidatorIndex, vote: &Vote) -> Option<Counted> {
         let counted = self.count(kind, from, vote);
         let (height, decided) = (vote.block.height, self.decided.height);
-        let said_again = height <= decided && counted == Some(Counted::Again);
+        let is_stale_duplicate = height <= decided && counted == Some(Counted::Duplicate);
         if vote.view > self.entered_view() || height > decided.saturating_add(WINDOW as Height) {
-            self.greet(To::One(from));
-        } else if said_again
+            self.request_catch_up(To::One(from));
+        } else if is_stale_duplicate
             || height.saturating_add(KEPT_HEIGHTS) < decided
             || vote.view < self.promises.view
         {
-            self.answer(from, vote.view, height.saturating_sub(1));
+            self.send_catch_up(from, vote.view, height.saturating_sub(1));
         }
         counted
     }
@@ -265,7 +272,7 @@ impl Pbft {
         match &counted {
             Counted::Conflicts(first) => self.accuse_votes(kind, from, first, vote),
             Counted::New if kind == Kind::Prepare => self.remember_proposal(from, vote),
-            Counted::New | Counted::Again => {}
+            Counted::New | Counted::Duplicate => {}
         }
         Some(counted)
     }
@@ -280,7 +287,7 @@ impl Pbft {
         self.accuse(author, conflict, first, second);
     }
 
-    /// Forgets votes of heights and views long gone.
+    /// Discards votes that are more than [`KEPT_HEIGHTS`] heights or [`VIEW_WINDOW`] views old.
     pub(super) fn forget_votes(&mut self) {
         let height = self.decided.height.saturating_sub(KEPT_HEIGHTS);
         let view = self.promises.view.saturating_sub(VIEW_WINDOW);

@@ -1,8 +1,8 @@
-//! The window: the heights above the stable block at which a member votes, and the view-change report that covers them.
+//! The voting window above the stable block, and the view-change report that covers it.
 //!
 //! A restart resets the decided height to the stable block, and a report has a bounded number of entries. Voting only
-//! inside the window guarantees that every commit fits into a report. A log can still hold more commits than that, if an
-//! earlier release wrote it or the ledger was restored to a lower height. A report is never truncated to fit.
+//! inside the window guarantees that every commit fits into a report. A log can still hold more commits than that, if
+//! an earlier release wrote it or the ledger was restored to a lower height. A report is never truncated to fit.
 
 use super::certificate::{FinalCertificate, PreparedCertificate};
 use super::faults::SafetyRules;
@@ -11,7 +11,7 @@ use crate::engine::{Outputs, Seq, Setup};
 use crate::planted::Planted;
 use witan_types::Height;
 
-/// The number of heights in the window, which is also the most entries in this member's reports.
+/// The number of heights in the window, which also limits the number of entries in this member's reports.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Window(usize);
 
@@ -25,8 +25,8 @@ impl Window {
 }
 
 impl Pbft {
-    /// Like [`Engine::open`](crate::engine::Engine::open), with a window of `size` heights, clamped to 1 to [`WINDOW`].
-    /// Simulations use a small one to reach its end often. Members with different windows interoperate.
+    /// Like [`Engine::open`](crate::engine::Engine::open), with a window of `size` heights (at least 1, at most
+    /// [`WINDOW`]). Simulations use a small window to fill it often. Members with different windows interoperate.
     pub fn open_with_window(setup: Setup, records: Vec<(Seq, Record)>, size: usize) -> (Pbft, Outputs<Pbft>) {
         Pbft::start(setup, records, SafetyRules(Planted::none()), Window::of(size))
     }
@@ -53,10 +53,10 @@ impl Pbft {
         height <= self.window_end() || !self.rules.keeps_window()
     }
 
-    /// A final block and the certificate of every commit above it. None while these do not fit into a report.
+    /// A final block and the prepared certificate of every commit above it. `None` if they do not fit in a report.
     pub(super) fn report(&self) -> Option<(FinalCertificate, Vec<PreparedCertificate>)> {
-        // The start of the last view entered is final too, and its proof survives a restart.
-        let start = self.promises.new_view.as_ref().map(|entered| &entered.given.decided);
+        // Fall back to the starting block of the last view entered: it is final too, and its proof survives a restart.
+        let start = self.promises.new_view.as_ref().map(|entered| &entered.value.decided);
         std::iter::once(&self.last_final).chain(start).find_map(|decided| {
             let mut prepared = self.committed_above(decided.header.height);
             if !self.rules.keeps_window() {
@@ -73,14 +73,14 @@ impl Pbft {
         }
         let above = self.promises.slots.range(decided.saturating_add(1)..);
         let commits = above.filter_map(|(_, slot)| slot.commit.as_ref());
-        commits.map(|commit| commit.given.certificate.clone()).collect()
+        commits.map(|commit| commit.value.certificate.clone()).collect()
     }
 
-    /// Whether the pending view change omits a commit because an earlier release truncated it. It must not be sent or
-    /// counted.
+    /// Whether the pending view change omits a commit, because an earlier release truncated the report. Such a view
+    /// change must not be sent or counted.
     pub(super) fn is_report_truncated(&self) -> bool {
-        let full = self.promises.open_view_change().filter(|asked| asked.prepared.len() >= self.window.0);
-        let Some(last) = full.and_then(|asked| asked.prepared.last()) else { return false };
+        let full = self.promises.open_view_change().filter(|request| request.prepared.len() >= self.window.0);
+        let Some(last) = full.and_then(|request| request.prepared.last()) else { return false };
         let mut above = self.promises.slots.range(last.header.height.saturating_add(1)..);
         self.rules.keeps_window() && above.any(|(_, slot)| slot.commit.is_some())
     }
@@ -88,7 +88,7 @@ impl Pbft {
     /// Supersedes a truncated view change with a complete one for the next view, as soon as one fits.
     pub(super) fn replace_truncated_report(&mut self) {
         if self.is_report_truncated() && self.report().is_some() {
-            self.give_up(self.promises.view.saturating_add(1));
+            self.start_view_change(self.promises.view.saturating_add(1));
         }
     }
 }

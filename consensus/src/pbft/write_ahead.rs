@@ -17,27 +17,27 @@ pub struct Given {
 impl WriteAheadRules for Pbft {
     type Durable = Given;
 
-    fn apply(given: &mut Given, record: Record) {
-        let place = |vote: &Vote| ((vote.view, vote.block.height), vote.block.id);
+    fn apply(durable: &mut Given, record: Record) {
+        let entry = |vote: &Vote| ((vote.view, vote.block.height), vote.block.id);
         match record {
-            Record::Prepare(Prepare { vote, .. }) => given.prepares.extend([place(&vote)]),
-            Record::Commit(Commit { vote, .. }) => given.commits.extend([place(&vote)]),
-            Record::ViewChange(change) => given.view_changes.extend([change.view]),
-            Record::NewView(new_view) => given.new_views.extend([new_view.view]),
+            Record::Prepare(Prepare { vote, .. }) => durable.prepares.extend([entry(&vote)]),
+            Record::Commit(Commit { vote, .. }) => durable.commits.extend([entry(&vote)]),
+            Record::ViewChange(change) => durable.view_changes.extend([change.view]),
+            Record::NewView(new_view) => durable.new_views.extend([new_view.view]),
             Record::Block(_) => {}
         }
     }
 
-    fn is_durable(given: &Given, message: &Message) -> bool {
-        let ensure = |given: &BTreeMap<(View, Height), BlockId>, vote: &Vote| {
-            given.get(&(vote.view, vote.block.height)) == Some(&vote.block.id)
+    fn is_durable(durable: &Given, message: &Message) -> bool {
+        let contains = |durable: &BTreeMap<(View, Height), BlockId>, vote: &Vote| {
+            durable.get(&(vote.view, vote.block.height)) == Some(&vote.block.id)
         };
         match message {
-            Message::PrePrepare(PrePrepare { prepare, .. }) => ensure(&given.prepares, prepare),
-            Message::Prepare(Prepare { vote, .. }) => ensure(&given.prepares, vote),
-            Message::Commit(vote) => ensure(&given.commits, vote),
-            Message::ViewChange(change) => given.view_changes.contains(&change.view),
-            Message::NewView(new_view) => given.new_views.contains(&new_view.view),
+            Message::PrePrepare(PrePrepare { prepare, .. }) => contains(&durable.prepares, prepare),
+            Message::Prepare(Prepare { vote, .. }) => contains(&durable.prepares, vote),
+            Message::Commit(vote) => contains(&durable.commits, vote),
+            Message::ViewChange(change) => durable.view_changes.contains(&change.view),
+            Message::NewView(new_view) => durable.new_views.contains(&new_view.view),
             Message::Final(_)
             | Message::Prepared(_)
             | Message::Hello(_)

@@ -1,4 +1,4 @@
-//! The rule against what it promises, for any committee and any chain.
+//! Property tests of leader selection, over arbitrary committees and chains.
 
 use super::*;
 use proptest::prelude::*;
@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use witan_types::{FaultModel, SecretKey};
 
 fn committee(size: usize) -> Committee {
-    let key = |place: usize| SecretKey::from_seed([u8::try_from(place).unwrap(); 32]).public();
+    let key = |index: usize| SecretKey::from_seed([u8::try_from(index).unwrap(); 32]).public();
     Committee::new((0..size).map(key).collect(), FaultModel::Byzantine)
 }
 
-/// A committee, and a chain's proposers, newest first.
+/// A committee size, and a chain's proposers, newest first.
 fn chain() -> impl Strategy<Value = (usize, Vec<ValidatorIndex>)> {
     (1_usize..11).prop_flat_map(|size| {
         let proposer = (0..u16::try_from(size).unwrap()).prop_map(ValidatorIndex);
@@ -18,11 +18,11 @@ fn chain() -> impl Strategy<Value = (usize, Vec<ValidatorIndex>)> {
     })
 }
 
-/// A chain of which some members made nothing, as long as is looked at.
+/// A full-length proposer history in which the `absent` members proposed no block.
 fn chain_without(committee: &Committee, absent: &[u16]) -> Vec<ValidatorIndex> {
-    let able: Vec<ValidatorIndex> =
+    let eligible: Vec<ValidatorIndex> =
         committee.validators().filter(|member| !absent.contains(&member.0)).collect();
-    able.iter().copied().cycle().take(span_of(committee)).collect()
+    eligible.iter().copied().cycle().take(span_of(committee)).collect()
 }
 
 fn leader(round: Round, committee: &Committee, chain: &[ValidatorIndex]) -> ValidatorIndex {
@@ -31,7 +31,7 @@ fn leader(round: Round, committee: &Committee, chain: &[ValidatorIndex]) -> Vali
 
 proptest! {
     #[test]
-    fn at_most_so_many_are_skipped_as_may_be_faulty((size, chain) in chain()) {
+    fn at_most_f_members_are_skipped((size, chain) in chain()) {
         let committee = committee(size);
         let skipped = skipped(&committee, chain.iter().copied());
         prop_assert!(skipped.count() <= committee.max_faulty());
@@ -54,18 +54,18 @@ proptest! {
         prop_assert!(candidates.len() == 1 || !skipped.contains(leader), "outside a trial");
     }
 
-    /// Whatever a chain shows: whoever is not skipped leads all its turns, so f + 1 honest members lead in any n rounds.
+    /// On any chain, a member that is not skipped leads all its turns, so f + 1 honest members lead in any n rounds.
     #[test]
-    fn nobody_else_leads_in_the_turn_of_a_member_that_is_not_skipped((size, chain) in chain(), round in 0..u64::MAX / 2) {
+    fn a_member_that_is_not_skipped_leads_all_its_turns((size, chain) in chain(), round in 0..u64::MAX / 2) {
         let committee = committee(size);
         let skipped = skipped(&committee, chain.iter().copied());
         let led = (round..round + size as u64).filter(|round| leader(*round, &committee, &chain) == home_of(*round, size));
         prop_assert!(led.count() >= size - skipped.count());
     }
 
-    /// Whatever a chain shows: all who know no more than the round agree on these leaders.
+    /// A trial's leader depends only on the round, so members with different chains agree on it.
     #[test]
-    fn every_member_has_rounds_that_no_chain_takes_away(size in 1_usize..11, from in 0..u64::MAX / 2) {
+    fn every_member_gets_trial_rounds(size in 1_usize..11, from in 0..u64::MAX / 2) {
         let committee = committee(size);
         let rounds = from..from + TRIAL_TURNS * size as u64;
         let trials: Vec<ValidatorIndex> =
@@ -77,7 +77,7 @@ proptest! {
     }
 
     #[test]
-    fn a_young_epoch_and_one_without_room_for_faults_go_in_turn(size in 1_usize..11, chain in chain(), round: u64) {
+    fn leaders_are_round_robin_early_in_an_epoch_or_if_f_is_zero(size in 1_usize..11, chain in chain(), round: u64) {
         let committee = committee(size);
         let young: Vec<ValidatorIndex> = vec![ValidatorIndex(0); 2 * size - 1];
         prop_assert_eq!(leader(round, &committee, &young), home_of(round, size));
@@ -86,20 +86,20 @@ proptest! {
         }
     }
 
-    /// What became stable and what did not yet are one chain.
+    /// The proposers known at startup and those pushed later form one continuous history.
     #[test]
-    fn the_past_keeps_what_is_looked_at((size, chain) in chain(), known in 0_usize..30) {
+    fn the_history_keeps_the_last_2n_proposers((size, chain) in chain(), known in 0_usize..30) {
         let committee = committee(size);
         let known = known.min(chain.len());
-        let mut past = Past::new(&committee, &chain[chain.len() - known..]);
+        let mut history = ProposerHistory::new(&committee, &chain[chain.len() - known..]);
         let mut last = witan_types::BlockId::default();
         for proposer in chain[..chain.len() - known].iter().rev() {
             let header = Header { proposer: *proposer, parent: last, ..header() };
-            past.push(&header, last);
+            history.push(&header, last);
             last = header.id();
         }
         let expected: Vec<ValidatorIndex> = chain.into_iter().take(2 * size).collect();
-        prop_assert_eq!(Vec::from(past.proposers), expected);
+        prop_assert_eq!(Vec::from(history.proposers), expected);
     }
 }
 
@@ -118,15 +118,15 @@ fn header() -> Header {
 }
 
 #[test]
-fn after_blocks_that_were_never_seen_a_member_starts_afresh() {
+fn a_gap_in_stable_blocks_resets_the_history() {
     let committee = committee(4);
-    let mut past = Past::new(&committee, &chain_without(&committee, &[3]));
-    past.push(&header(), header().id());
-    assert_eq!(Vec::from(past.proposers), [ValidatorIndex(0)]);
+    let mut history = ProposerHistory::new(&committee, &chain_without(&committee, &[3]));
+    history.push(&header(), header().id());
+    assert_eq!(Vec::from(history.proposers), [ValidatorIndex(0)]);
 }
 
 #[test]
-fn of_four_one_is_skipped_and_of_two_that_fail_nobody() {
+fn a_committee_of_four_skips_one_absent_member_but_not_two() {
     let committee = committee(4);
     let of = |absent: &[u16]| {
         let skipped = skipped(&committee, chain_without(&committee, absent).into_iter());
@@ -138,7 +138,7 @@ fn of_four_one_is_skipped_and_of_two_that_fail_nobody() {
 }
 
 #[test]
-fn the_turns_of_the_skipped_are_spread_over_all_others() {
+fn the_turns_of_skipped_members_are_spread_over_all_others() {
     for (size, absent) in [(4, vec![2]), (7, vec![2, 3]), (10, vec![0, 4, 9])] {
         let committee = committee(size);
         let chain = chain_without(&committee, &absent);

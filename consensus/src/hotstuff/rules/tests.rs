@@ -1,4 +1,4 @@
-//! The predicates against what they promise, for any numbers.
+//! Property tests of the safety predicates.
 
 use super::*;
 use proptest::prelude::*;
@@ -28,7 +28,7 @@ proptest! {
     }
 
     #[test]
-    fn a_vote_extends_the_last_round_or_all_that_a_quorum_reported(
+    fn a_vote_extends_the_previous_round_or_at_least_the_highest_qc_of_its_tc(
         before in promises(), round in 0_u64..20, justify in 0_u64..20, timeout in timeout(),
     ) {
         if may_vote(&before, round, justify, timeout) && round != justify + 1 {
@@ -48,7 +48,7 @@ proptest! {
     }
 
     #[test]
-    fn giving_a_round_up_ends_voting_in_it(before in promises(), round in 0_u64..20, justify in 0_u64..20) {
+    fn a_timeout_ends_voting_in_its_round(before in promises(), round in 0_u64..20, justify in 0_u64..20) {
         prop_assert!(!may_vote(&after_timeout(before, round), round, justify, None));
     }
 
@@ -63,7 +63,7 @@ proptest! {
     }
 
     #[test]
-    fn a_round_is_given_up_only_by_who_is_in_it(
+    fn a_timeout_requires_entering_the_round_by_certificate(
         before in promises(), round in 0_u64..20, high_qc in 0_u64..20, tc in proptest::option::of(0_u64..20),
     ) {
         if may_time_out(&before, round, high_qc, tc) {
@@ -74,7 +74,7 @@ proptest! {
 }
 
 #[test]
-fn a_parent_is_final_only_under_its_child_of_the_next_round() {
+fn only_a_child_in_the_next_round_finalizes_its_parent() {
     let id = |byte| BlockId(Hash([byte; 32]));
     let parent = Link { id: id(1), parent: id(0), round: 7 };
     let child = |parent, round| Link { id: id(2), parent, round };

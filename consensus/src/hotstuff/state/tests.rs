@@ -1,4 +1,4 @@
-//! The largest values fit their limits, and survive the codec.
+//! Tests that the largest state and messages fit their size limits and round-trip through the codec.
 
 use super::*;
 use crate::hotstuff::message::{Certificates, Message};
@@ -7,8 +7,8 @@ use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{ChainId, Epoch, GroupId, Hash, Header, Payload, QuorumSignatures, ValidatorIndex};
 
 fn everyone() -> QuorumSignatures {
-    let places = (0..u16::try_from(MAX_VALIDATORS).unwrap()).map(ValidatorIndex);
-    QuorumSignatures::collect(places.map(|place| (place, Signature([7; 64]))))
+    let indices = (0..u16::try_from(MAX_VALIDATORS).unwrap()).map(ValidatorIndex);
+    QuorumSignatures::collect(indices.map(|index| (index, Signature([7; 64]))))
 }
 
 fn largest_certificate() -> QuorumCertificate {

@@ -1,4 +1,4 @@
-//! The largest values fit their limits, and survive the codec.
+//! Tests that the largest messages and records fit their size limits and round-trip through the codec.
 
 use super::*;
 use crate::pbft::{Commit, Finality, Message, Prepare, Record, Vote};
@@ -11,7 +11,7 @@ fn everyone() -> impl Iterator<Item = ValidatorIndex> {
 }
 
 fn signatures() -> QuorumSignatures {
-    QuorumSignatures::collect(everyone().map(|place| (place, SIGNATURE)))
+    QuorumSignatures::collect(everyone().map(|index| (index, SIGNATURE)))
 }
 
 fn header(height: u64) -> Header {
@@ -94,7 +94,7 @@ fn the_largest_records_of_the_largest_committee_fit_their_limit() {
 }
 
 #[test]
-fn a_new_view_proves_each_block_once_and_is_not_made_if_even_that_is_too_much() {
+fn a_new_view_has_one_certificate_per_block_and_at_most_max_proofs() {
     let instance = Instance { chain: ChainId::default(), group: GroupId(0), epoch: Epoch(0) };
     let key = SecretKey::from_seed([1; 32]);
     let base = FinalCertificate { header: header(0), finality: Finality::Base };

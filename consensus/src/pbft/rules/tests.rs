@@ -1,10 +1,10 @@
-//! The predicates against what they promise, for any numbers.
+//! Property and example tests of the safety predicates.
 
 use super::*;
 use proptest::prelude::*;
 use witan_types::Hash;
 
-/// The block called `name` at `height`. Names tell blocks at one height apart.
+/// A block id. `name` distinguishes blocks at the same height.
 fn id(height: Height, name: u8) -> BlockId {
     let mut bytes = [name; 32];
     bytes[0] = u8::try_from(height).unwrap();
@@ -30,7 +30,7 @@ fn report(decided: Point, prepared: &[Prepared]) -> Report {
 const HEIGHTS: usize = 5;
 const VIEWS: usize = 4;
 
-/// What quorums prepared: at most one block at a height in a view. Three blocks a height, each on any of those below.
+/// A random history. Each height has three blocks with arbitrary parents, of which at most one is prepared per view.
 #[derive(Clone, Debug)]
 struct World {
     parents: [[u8; 3]; HEIGHTS],
@@ -52,7 +52,7 @@ fn world() -> impl Strategy<Value = World> {
     (parents, prepared).prop_map(|(parents, prepared)| World { parents, prepared })
 }
 
-/// Reports of that world: each decided one of the blocks, and says of some views what was prepared at each height.
+/// Reports from one [`World`]. Each has a decided block, and certificates from random views at some higher heights.
 fn reports() -> impl Strategy<Value = Vec<Report>> {
     let member = (0_u64..3, any::<[Option<prop::sample::Index>; HEIGHTS]>());
     (world(), prop::collection::vec(member, 1..5)).prop_map(|(world, members)| {
@@ -83,7 +83,7 @@ proptest! {
     }
 
     #[test]
-    fn a_choice_is_prepared_in_no_lower_view_than_another_on_the_same_block(reports in reports()) {
+    fn each_chosen_block_has_the_highest_view_among_its_siblings(reports in reports()) {
         let (mut below, chosen) = choose(&reports).expect("somebody reports");
         let all = || reports.iter().flat_map(|report| &report.prepared);
         for link in chosen {
@@ -95,7 +95,7 @@ proptest! {
     }
 
     #[test]
-    fn who_reports_first_does_not_matter(reports in reports(), order in any::<prop::sample::Index>()) {
+    fn the_order_of_reports_does_not_affect_the_choice(reports in reports(), order in any::<prop::sample::Index>()) {
         let mut turned = reports.clone();
         turned.rotate_left(order.index(reports.len()));
         for report in &mut turned {
@@ -107,7 +107,7 @@ proptest! {
     }
 
     #[test]
-    fn what_does_not_extend_the_choice_changes_nothing(reports in reports(), view in 0_u64..9, height in 11_u64..18) {
+    fn blocks_that_do_not_extend_the_chosen_chain_are_ignored(reports in reports(), view in 0_u64..9, height in 11_u64..18) {
         let stray = prepared(view, Link { height, id: id(height, 7), parent: id(height - 1, 8) });
         let mut more = reports.clone();
         more[0].prepared.push(stray);
@@ -122,7 +122,7 @@ proptest! {
     }
 
     #[test]
-    fn a_commit_is_of_its_own_view_and_on_a_committed_block(view in 0_u64..5, prepared_view in 0_u64..5, below: bool) {
+    fn a_commit_needs_a_certificate_of_the_same_view_and_a_committed_parent(view in 0_u64..5, prepared_view in 0_u64..5, below: bool) {
         prop_assert_eq!(may_commit(view, prepared_view, below), view == prepared_view && below);
     }
 
@@ -147,7 +147,7 @@ proptest! {
 }
 
 #[test]
-fn a_block_is_prepared_only_on_the_one_accepted_below() {
+fn a_block_is_prepared_only_if_its_parent_is_accepted() {
     assert!(may_prepare(0, &link(11, 0, 0), at(10, 0), None));
     assert!(!may_prepare(0, &link(11, 0, 1), at(10, 0), None), "on another block");
     assert!(!may_prepare(0, &link(12, 0, 0), at(10, 0), None), "across a gap");
@@ -162,7 +162,7 @@ fn nothing_is_chosen_from_no_reports() {
 }
 
 #[test]
-fn a_later_view_that_prepared_only_the_lowest_height_again_hides_none_above() {
+fn preparing_the_lowest_block_again_in_a_later_view_keeps_its_descendants() {
     let old: Vec<Prepared> = (11..15).map(|height| prepared(3, link(height, 0, 0))).collect();
     let again = prepared(4, link(11, 0, 0));
     let reports = [report(at(10, 0), &old), report(at(10, 0), &[again]), report(at(10, 0), &[])];
@@ -171,7 +171,7 @@ fn a_later_view_that_prepared_only_the_lowest_height_again_hides_none_above() {
 }
 
 #[test]
-fn the_highest_view_wins_at_each_height_and_with_it_goes_what_stood_on_the_other() {
+fn a_block_of_a_higher_view_displaces_its_sibling_and_the_siblings_descendants() {
     let old = [prepared(1, link(11, 0, 0)), prepared(1, link(12, 0, 0))];
     let new = [prepared(2, link(11, 1, 0))];
     let reports = [report(at(10, 0), &old), report(at(10, 0), &new)];
@@ -192,7 +192,7 @@ fn a_choice_stops_at_a_gap() {
 }
 
 #[test]
-fn nobody_takes_part_in_a_view_before_it_has_decided_what_the_view_starts_from() {
+fn voting_in_a_view_requires_deciding_its_starting_block() {
     assert!(!may_take_part(11, 10));
     assert!(may_take_part(11, 11) && may_take_part(11, 12));
 }
