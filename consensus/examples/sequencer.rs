@@ -33,7 +33,7 @@ impl Wire for Message {
     const MAX_BYTES: usize = Block::MAX_BYTES + 1;
 }
 
-/// The timer at which a follower asks again.
+/// The timer for retrying a follower's request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 struct Retry;
 
@@ -89,7 +89,7 @@ impl Engine for Sequencer {
     type Message = Message;
     type Record = Message;
     type Timer = Retry;
-    // `EngineKind` is part of the protocol, so an engine of another crate takes the place of one with its fault model.
+    // The protocol fixes the values of `EngineKind`, so an external engine borrows a kind with the same fault model.
     const KIND: EngineKind = EngineKind::Raft;
     const VERSION: u16 = 100;
     const FAULTS: FaultModel = FaultModel::Crash;
@@ -179,7 +179,7 @@ impl Engine for Sequencer {
     }
 }
 
-/// Two members of a crash-fault group tolerate no fault, so all laws apply.
+/// Checks all laws with two members. Such a group need not survive a permanent crash, which this engine cannot.
 pub(crate) fn check(seed: u64) {
     Subject::<Sequencer>::default().obeys_the_laws(2, seed);
 }

@@ -1,15 +1,15 @@
 //! An engine's statements that wait for a remote signer.
 //!
-//! A statement is offered for signing only once its record is durable. Otherwise a power failure could leave the signer with
-//! a promise that the engine has forgotten, and the signer would refuse its view changes for good.
+//! A statement is offered for signing only once its record is durable. Otherwise a power failure could leave the signer
+//! with a promise that the engine has forgotten, and the signer would refuse its view changes for good.
 
 use crate::engine::{Seq, Unsigned};
 use std::collections::VecDeque;
 
-/// The blank statements, each under the place `P` that it has in the engine's state.
+/// The unsigned statements. The key `P` identifies a statement's slot in the engine's state.
 #[derive(Clone, Debug)]
 pub(crate) struct Blanks<P> {
-    /// Those that are not durable, each with its record once that is written.
+    /// The statements that are not yet durable, each with its record's sequence number once that is assigned.
     waiting: VecDeque<(Option<Seq>, P, Unsigned)>,
     durable: Vec<(P, Unsigned)>,
 }
@@ -21,16 +21,16 @@ impl<P> Default for Blanks<P> {
 }
 
 impl<P: PartialEq> Blanks<P> {
-    /// Adds a statement that the next [`Blanks::on_recorded`] covers.
-    pub(crate) fn push(&mut self, place: P, statement: Unsigned) {
-        self.waiting.push_back((None, place, statement));
+    /// Adds a statement whose record is reported by the next call of [`Blanks::on_recorded`].
+    pub(crate) fn push(&mut self, key: P, statement: Unsigned) {
+        self.waiting.push_back((None, key, statement));
     }
 
-    /// Adds a durable statement. It replaces its predecessor only now, because a crash would have brought that one back
-    /// after later statements were signed.
-    pub(crate) fn push_durable(&mut self, place: P, statement: Unsigned) {
-        self.durable.retain(|(earlier, _)| *earlier != place);
-        self.durable.push((place, statement));
+    /// Adds a durable statement, and drops the previous one with the same key. If that were dropped any earlier, a
+    /// crash could restore it after later statements were signed.
+    pub(crate) fn push_durable(&mut self, key: P, statement: Unsigned) {
+        self.durable.retain(|(earlier, _)| *earlier != key);
+        self.durable.push((key, statement));
     }
 
     pub(crate) fn on_recorded(&mut self, seq: Seq) {
@@ -42,8 +42,8 @@ impl<P: PartialEq> Blanks<P> {
     pub(crate) fn on_durable(&mut self, durable: Seq) {
         let is_durable =
             |(record, ..): &mut (Option<Seq>, P, Unsigned)| record.is_some_and(|seq| seq <= durable);
-        while let Some((_, place, statement)) = self.waiting.pop_front_if(is_durable) {
-            self.push_durable(place, statement);
+        while let Some((_, key, statement)) = self.waiting.pop_front_if(is_durable) {
+            self.push_durable(key, statement);
         }
     }
 
@@ -52,7 +52,7 @@ impl<P: PartialEq> Blanks<P> {
         self.durable.iter().map(|(_, statement)| statement.clone()).collect()
     }
 
-    /// Removes a durable statement, and returns its place.
+    /// Removes a durable statement, and returns its key.
     pub(crate) fn take(&mut self, statement: &Unsigned) -> Option<P> {
         let index = self.durable.iter().position(|(_, listed)| listed.bytes == statement.bytes)?;
         Some(self.durable.remove(index).0)
@@ -60,6 +60,6 @@ impl<P: PartialEq> Blanks<P> {
 
     /// Drops the durable statements that are no longer needed.
     pub(crate) fn retain(&mut self, is_needed: impl Fn(&P) -> bool) {
-        self.durable.retain(|(place, _)| is_needed(place));
+        self.durable.retain(|(key, _)| is_needed(key));
     }
 }

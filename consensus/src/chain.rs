@@ -1,4 +1,4 @@
-//! The in-memory log of the crash-fault engines: the blocks above the newest stable one, and some below it for slow members.
+//! The crash-fault engines' in-memory log: all blocks above the stable block, and some older ones for slow members.
 
 use crate::engine::{Seq, Turn};
 use std::collections::BTreeMap;
@@ -8,14 +8,14 @@ use witan_types::{Block, BlockId, Header, Height, Wire as _};
 
 /// The maximum number of entries kept for slow members, who otherwise fetch sealed blocks.
 const MAX_KEPT: usize = 4_096;
-/// The maximum size of the whole log, while it has entries that may be dropped.
+/// The size limit of the whole log. The entries that are always kept may exceed it.
 const MAX_KEPT_BYTES: usize = 8 * 1024 * 1024;
-/// This many entries below the newest stable block are always kept, like all above it.
-const LEAST_KEPT: Height = 16;
+/// This many of the newest stable entries are always kept, as are all entries above them.
+const MIN_KEPT: Height = 16;
 /// The maximum number of blocks in one message.
 pub(crate) const MAX_BLOCKS: usize = 64;
 
-/// A block with the position of its record. `T` is what the engine notes beside it.
+/// A block with the sequence number of its record. `T` is the engine's metadata, such as a ballot.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry<T = ()> {
     pub(crate) id: BlockId,
@@ -69,7 +69,7 @@ impl<T> Chain<T> {
         self.entries.range(..=height).rev().map(|(_, entry)| entry)
     }
 
-    /// The blocks from a height on that fit one message: at least one, if there is any.
+    /// As many blocks from `height` on as fit in one message. The first block is included whatever its size.
     pub(crate) fn page(&self, height: Height) -> Vec<Arc<Block>> {
         let mut bytes = 0_usize;
         let fits = |(index, entry): &(usize, &Entry<T>)| {
@@ -80,7 +80,7 @@ impl<T> Chain<T> {
         entries.map(|(_, entry)| Arc::clone(&entry.block)).collect()
     }
 
-    /// The turn for the next block, above the `decided` height.
+    /// The payload request for the next block. Its ancestors are the entries above the `decided` height.
     pub(crate) fn turn(&self, decided: Height, tag: u64, at_once: bool) -> Option<Turn> {
         let (last, parent) = self.last();
         let undecided = self.from(decided.saturating_add(1)).rev();
@@ -127,16 +127,16 @@ impl<T> Chain<T> {
         held.map_or(self.root.0.height, |entry| entry.block.header.height)
     }
 
-    /// Notes a stable block, and drops old entries beyond the limits. Returns false if the chain lacks that block, and then
-    /// restarts from it.
+    /// Handles a new stable block by dropping old entries beyond the limits. If the chain lacks that block, resets the
+    /// chain to it and returns false.
     pub(crate) fn settle_at(&mut self, stable: &Header) -> bool {
         if self.at(stable.height).is_none_or(|(_, id)| id != stable.id()) {
             *self = Chain::new(stable);
             return false;
         }
-        let spare = stable.height.saturating_sub(LEAST_KEPT);
+        let droppable_up_to = stable.height.saturating_sub(MIN_KEPT);
         while (self.entries.len() > MAX_KEPT || self.bytes > MAX_KEPT_BYTES)
-            && let Some(lowest) = self.entries.first_entry().filter(|lowest| *lowest.key() <= spare)
+            && let Some(lowest) = self.entries.first_entry().filter(|lowest| *lowest.key() <= droppable_up_to)
         {
             let entry = lowest.remove();
             self.bytes = self.bytes.saturating_sub(entry.bytes);

@@ -1,8 +1,8 @@
-//! The one interface of all engines: an input in, its outputs out.
+//! The interface of all engines: each step takes one [`Input`] and returns [`Outputs`].
 //!
-//! The host obeys the fields of [`Outputs`] in their order and releases what engines say first in, first out: nothing
-//! of a later step leaves before every record of an earlier one is durable, a re-sent vote included. Only what promises
-//! nothing leaves at once.
+//! The host processes the fields of [`Outputs`] in declaration order, and sends messages in FIFO order. A message, even
+//! a retransmitted vote, is sent only when the records of its step and of all earlier steps are durable. Only
+//! [`Outputs::at_once`] is exempt.
 
 pub use crate::verify::check_block;
 
@@ -17,17 +17,17 @@ use witan_types::{
     Wire,
 };
 
-/// A record's place in the consensus log: ascending by one from the first record an epoch ever wrote.
+/// A record's sequence number in the consensus log. Numbers are consecutive from the epoch's first record.
 pub type Seq = u64;
 
-/// For each member, an engine is told who made so many of the newest stable blocks.
+/// The maximum length of [`Setup::proposers`], per committee member.
 pub const PROPOSERS_A_MEMBER: usize = 2;
 
-/// A monotonic reading of the host's clock since it started: only differences mean anything.
+/// The time since the host started, on a monotonic clock. Only differences are meaningful.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct Tick(pub Duration);
 
-/// Where an engine instance's signatures count: one group in one epoch.
+/// The scope in which an engine's signatures are valid: one group of one network, in one epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Instance {
     /// The network.
@@ -46,33 +46,33 @@ impl Instance {
     }
 }
 
-/// What an engine starts from.
+/// The configuration and ledger state with which an engine starts.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Where its signatures count.
+    /// The network, group and epoch.
     pub instance: Instance,
-    /// Who votes.
+    /// The voting members.
     pub committee: Committee,
-    /// This validator's place.
+    /// This validator's index in the committee.
     pub me: ValidatorIndex,
     /// This validator's key. If it is [remote](SecretKey::remote), see [`Engine::unsigned`].
     pub key: SecretKey,
-    /// The block the epoch starts from: counts as round, view and term 0 whatever its tag.
+    /// The block from which the epoch starts. It counts as round, view and term 0, whatever its tag.
     pub base: Header,
-    /// The newest block that is sealed and durable here; `base` at first. The root of the engine's block tree.
+    /// The newest block that is sealed and locally durable, initially `base`. It is the root of the block tree.
     pub stable: Header,
-    /// The seal of `stable`, by which an engine proves it to others; none for the base of the epoch.
+    /// The seal that proves `stable` to peers, or `None` for the epoch's base.
     pub stable_seal: Option<Seal>,
-    /// Who made `stable` and the blocks below it, newest first: as many as the epoch has, up to [`PROPOSERS_A_MEMBER`] for
-    /// each member.
+    /// The proposers of `stable` and of its ancestors in this epoch, newest first. The length is at most
+    /// [`PROPOSERS_A_MEMBER`] times the committee size.
     pub proposers: Vec<ValidatorIndex>,
-    /// Height of the newest block whose execution is durable here; at least `stable.height`.
+    /// Height of the newest block whose execution is locally durable; at least `stable.height`.
     pub durable: Height,
-    /// The first time-out of a view.
+    /// The view timeout before any backoff.
     pub base_timeout: Duration,
-    /// The longest time-out of a view.
+    /// The cap on the backoff of the view timeout.
     pub max_timeout: Duration,
-    /// Where jitter comes from.
+    /// The seed for timeout jitter.
     pub seed: u64,
 }
 
@@ -89,7 +89,7 @@ impl<M> Verified<M> {
         Verified { from, message }
     }
 
-    /// Who sent it: authenticated by the link, and by a signature where the message has an author.
+    /// The sender, as authenticated by the connection and, for a signed message, by its signature.
     pub fn from(&self) -> ValidatorIndex {
         self.from
     }
@@ -99,16 +99,16 @@ impl<M> Verified<M> {
         &self.message
     }
 
-    /// The message, taken out.
+    /// Unwraps the message.
     pub fn into_message(self) -> M {
         self.message
     }
 }
 
-/// Why a message is refused. The sender, or whoever signed the part named, did not follow the protocol.
+/// The reason for rejecting a message. Its sender, or the signer of the named part, has violated the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
-    /// The sender is no member.
+    /// The sender or signer is not in the committee.
     #[error("validator {0} is not a committee member")]
     NotAMember(ValidatorIndex),
     /// A signature or certificate does not verify.
@@ -119,26 +119,26 @@ pub enum Rejected {
     Inconsistent(&'static str),
 }
 
-/// A place in the chain for which a leader asks the host for a payload.
+/// A leader's request to its host for the payload of the next block.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Turn {
     /// The block's height.
     pub height: Height,
-    /// The header tag it will have.
+    /// The tag for the block's header, such as its round or term.
     pub tag: u64,
-    /// Its parent.
+    /// The parent block's id.
     pub parent: BlockId,
-    /// The parent's time, Unix milliseconds; the block's is above it.
+    /// The parent's time, in Unix milliseconds. The new block's time must be later.
     pub parent_time_ms: u64,
-    /// Undecided ancestors, parent first: their transactions must not be repeated. Whole blocks, since after a restart
-    /// the engine alone still has them.
+    /// The undecided ancestors, parent first, whose transactions the payload must not repeat. They are passed as whole
+    /// blocks because only the engine still has them after a restart.
     pub ancestors: Vec<Arc<Block>>,
-    /// An undecided ancestor needs this block to be decided: answer at once, with an empty payload if need be.
+    /// If true, the host must answer at once, even with an empty payload: deciding an ancestor requires this block.
     pub at_once: bool,
 }
 
 impl Turn {
-    /// The block that `proposer` makes of the host's answer.
+    /// Builds the block of `proposer` from the host's draft.
     pub fn block(&self, instance: &Instance, proposer: ValidatorIndex, draft: Draft) -> Arc<Block> {
         let Instance { chain, group, epoch } = *instance;
         let header = Header {
@@ -155,7 +155,7 @@ impl Turn {
         Arc::new(Block { header, payload: draft.payload })
     }
 
-    /// Whether it is the same place, whatever became of its ancestors meanwhile.
+    /// Whether both turns have the same height, tag and parent. Their undecided ancestors may differ.
     pub fn is_place_of(&self, other: &Turn) -> bool {
         (self.height, self.tag, self.parent) == (other.height, other.tag, other.parent)
     }
@@ -164,22 +164,22 @@ impl Turn {
 /// A host's answer to a [`Turn`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Draft {
-    /// The block's time, Unix milliseconds, above the parent's.
+    /// The block's time, in Unix milliseconds. It is later than the parent's.
     pub time_ms: u64,
-    /// What it carries.
+    /// The block's payload.
     pub payload: Payload,
 }
 
-/// The host's word on a block.
+/// The result of the host's validation of a block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verdict {
-    /// It may be voted for.
+    /// The engine may vote for the block.
     Valid,
-    /// It must never be voted for.
+    /// The engine must never vote for the block.
     Never,
 }
 
-/// To whom a message goes.
+/// The recipients of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum To {
     /// Every other member. An engine never sends to itself.
@@ -188,19 +188,19 @@ pub enum To {
     One(ValidatorIndex),
 }
 
-/// Two messages that no honest validator signs both of, in a form a third party can check: what was signed (domain
-/// included) and the signatures, in wire form.
+/// Proof of equivocation: two conflicting messages signed by one validator. It holds the signed bytes, domain included,
+/// and the signatures in wire form, so that a third party can verify it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence {
-    /// Who signed both.
+    /// The validator that signed both messages.
     pub validator: ValidatorIndex,
-    /// Its key.
+    /// The validator's public key.
     pub key: PublicKey,
-    /// What kind of conflict, e.g. "two votes in a round".
+    /// The kind of conflict, e.g. "two votes in a round".
     pub conflict: &'static str,
     /// The first signed bytes and signature.
     pub first: witan_types::Signed,
-    /// The second.
+    /// The second signed bytes and signature.
     pub second: witan_types::Signed,
 }
 
@@ -210,7 +210,7 @@ pub struct Unsigned {
     /// The bytes to sign, domain included.
     #[borsh(deserialize_with = "witan_types::codec::bounded_bytes::<{ Unsigned::MAX_BYTES }, _>")]
     pub bytes: Vec<u8>,
-    /// The round that a HotStuff vote locks, which its bytes omit: at least its parent's. Otherwise 0.
+    /// For a HotStuff vote, the round that it locks (at least the parent block's), which `bytes` omits. Otherwise 0.
     pub lock: u64,
 }
 
@@ -225,7 +225,7 @@ impl From<Vec<u8>> for Unsigned {
     }
 }
 
-/// What goes into an engine.
+/// An event that the host passes to [`Engine::step`].
 #[expect(clippy::large_enum_variant, reason = "inputs are consumed one by one, never stored in numbers")]
 #[derive(Clone, Debug)]
 pub enum Input<E: Engine> {
@@ -233,29 +233,31 @@ pub enum Input<E: Engine> {
     Message(Verified<E::Message>),
     /// A timer fired. A stale one is ignored.
     Timeout(E::Timer),
-    /// The answer to `want`. A stale one is ignored.
+    /// The answer to [`Outputs::want`]. A stale answer is ignored.
     Payload(Turn, Draft),
-    /// The answer to `validate`. No answer means "not known yet".
+    /// The answer to [`Outputs::validate`]. The host gives no answer while it cannot yet determine validity.
     Validated(BlockId, Verdict),
-    /// Every record up to this one is on disk.
+    /// All records up to and including this sequence number are durable.
     Durable(Seq),
-    /// This block is sealed, and it and its state are durable here. The only thing that truncates. Said of every block of
-    /// the epoch, ascending.
+    /// This block is sealed, and both the block and its state are locally durable. The host reports every block of the
+    /// epoch, in height order. No other input truncates the log.
     Stable(SealedHeader),
-    /// Whether work waits. View timers run only while it does, or while the engine itself has an undecided block.
+    /// Whether the host has pending work. View timers run only then, or while the engine has an undecided block.
     Pending(bool),
-    /// This member has executed more, and nothing comes. What it said may be lost, and an idle engine waits for nothing: so it is to ask.
+    /// The given peer has executed more blocks, and this node is not catching up. The engine should query that peer,
+    /// because messages may have been lost and an idle engine has no timer running.
     Ahead(ValidatorIndex),
-    /// This node is about to stop. Whoever leads may hand that over, so that nobody has to wait for a time-out.
+    /// This node is about to stop. A leader may transfer leadership, which saves the group a timeout.
     Leaving,
     /// The connection to this member has closed, so it has probably stopped.
     Disconnected(ValidatorIndex),
     /// The root group has sealed this view of the epoch. Only engines under [`FaultModel::Failover`] receive it.
     View(View),
-    /// The other members that are connected and take part in [vote collection](crate::fanout). Only large groups receive
-    /// it, whenever it changes.
+    /// The connected peers that take part in [vote collection](crate::fanout). The host reports every change of this
+    /// set, but only in large groups.
     Collectors(SignerSet),
-    /// The signer's verified signature for one of [`Engine::unsigned`], or `None` if it has refused. A stale one is ignored.
+    /// The remote signer's verified signature for a statement from [`Engine::unsigned`], or `None` if the signer has
+    /// refused. A stale answer is ignored.
     Signed(Unsigned, Option<Signature>),
 }
 
@@ -270,27 +272,28 @@ pub struct Suspicion {
     pub has_block: bool,
 }
 
-/// What comes out of an engine. Field order is the order of obedience.
+/// The effects of one step, which the host must carry out in field order.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Outputs<E: Engine> {
-    /// Messages to other members that leave at once: they promise nothing that a loss of power here could make untrue.
+    /// Messages that need not wait for an fsync, because they make no promise that a power failure could break.
     pub at_once: Vec<(To, E::Message)>,
-    /// Durable before anything below is released.
+    /// Records for the write-ahead log. They must be durable before the following outputs are released.
     pub persist: Vec<(Seq, E::Record)>,
-    /// Records before this one will never be needed again, once `persist` is durable.
+    /// Records below this sequence number may be deleted once `persist` is durable.
     pub truncate: Option<Seq>,
     /// Messages to other members.
     pub send: Vec<(To, E::Message)>,
-    /// Timers to set. A timer set again replaces its earlier setting; none is ever cancelled.
+    /// Timers to set. Setting a timer again replaces its deadline. Timers are never cancelled.
     pub timers: Vec<(E::Timer, Duration)>,
     /// The leader asks for a payload. A later turn replaces an earlier one.
     pub want: Option<Turn>,
-    /// Ask the ledger before voting.
+    /// Blocks that the host must validate against the ledger before the engine votes for them.
     pub validate: Vec<Arc<Block>>,
-    /// Final: ascending, gap-free, each once; after a restart again from above the ledger's durable height.
+    /// Final blocks, in height order without gaps or repeats. A restart resumes above the ledger's durable height.
     pub decided: Vec<Arc<Block>>,
-    /// Needs blocks up to this height that peers have truncated: fetch sealed blocks, then say `Stable`.
+    /// Asks the host to fetch sealed blocks up to this height and to report them as [`Input::Stable`], because peers
+    /// have truncated blocks that the engine needs.
     pub behind: Option<Height>,
     /// Conflicting signed messages.
     pub accuse: Vec<Evidence>,
@@ -313,59 +316,59 @@ impl<E: Engine> Default for Outputs<E> {
     }
 }
 
-/// What an engine tells about itself, for `consensus_status`, metrics and explanations.
+/// A summary of an engine's state, for `consensus_status`, metrics and explanations.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EngineStatus {
     /// The current round, view or term.
     pub view: u64,
-    /// Who leads it.
+    /// The current leader, if known.
     pub leader: Option<ValidatorIndex>,
     /// Height of the newest decided block.
     pub decided: Height,
     /// Height of the newest certified block.
     pub certified: Height,
-    /// Views that ended by time-out since the last one that did not.
+    /// The number of consecutive views that have ended in a timeout.
     pub consecutive_timeouts: u32,
-    /// Validators heard to have given up the current view.
+    /// The validators known to have timed out in the current view.
     pub timed_out: Vec<ValidatorIndex>,
     /// Whether the view's timer runs.
     pub timer_running: bool,
 }
 
-/// What a leader's message says of its commit height. A host may delay a notice briefly, and drop it if a later message
-/// to the same member says as much.
+/// Whether a leader's message carries its commit height. A host may delay a [`CommitNews::Notice`] briefly, and drop it
+/// if a later message to the same member also carries the commit height.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CommitNews {
-    /// Nothing.
+    /// The message has no commit height.
     Absent,
-    /// It carries the height, and nothing else that its recipient needs soon.
+    /// The message carries the commit height, and nothing else that is urgent.
     Notice,
-    /// It carries the height beside blocks.
+    /// The message carries the commit height along with blocks.
     Included,
 }
 
 /// A consensus engine.
 pub trait Engine: Sized + Debug {
-    /// What members tell each other; opaque to the host.
+    /// A message between members; opaque to the host.
     type Message: Wire + Clone + Debug + Send + 'static;
-    /// What must survive a crash.
+    /// A write-ahead log record: state that must survive a crash.
     type Record: Wire + Clone + Debug;
-    /// Names its view, so that a stale one is ignored, never cancelled.
+    /// A timer's id. Timers are never cancelled, so it includes a view or counter by which stale ones are ignored.
     type Timer: Wire + Copy + Ord + Debug + Send;
-    /// Which engine; part of the signing domain.
+    /// The engine's kind; part of the signing domain.
     const KIND: EngineKind;
-    /// Its wire version; part of the signing domain.
+    /// The engine's wire version; part of the signing domain.
     const VERSION: u16;
-    /// What its members may do wrong.
+    /// The kind of faults that the engine tolerates.
     const FAULTS: FaultModel;
 
     /// Starts, or restarts from every record that was durable before the crash and not truncated.
     fn open(setup: Setup, records: Vec<(Seq, Self::Record)>) -> (Self, Outputs<Self>);
 
-    /// Judges a message: membership, signatures, quorums, inner consistency. Stateless, so it runs on any core.
+    /// Checks a message's sender, signatures, quorums and consistency. It is stateless, so any thread can run it.
     ///
     /// # Errors
-    /// What is wrong with the message; the host holds it against the sender.
+    /// The first check that fails. The host attributes the failure to the sender.
     fn verify(
         instance: &Instance,
         committee: &Committee,
@@ -381,7 +384,7 @@ pub trait Engine: Sized + Debug {
         None
     }
 
-    /// The claim of an encoded vote, timeout or view change. A message without one is always verified.
+    /// Summarizes an encoded vote, timeout or view change. With `None`, the host never skips the message.
     fn statement(_bytes: &[u8]) -> Option<Statement> {
         None
     }
@@ -391,40 +394,40 @@ pub trait Engine: Sized + Debug {
         CommitNews::Absent
     }
 
-    /// The progress by which a host tells which statements are no longer needed.
+    /// The engine's progress, from which the host determines which statements it may skip.
     fn settled(&self) -> Settled {
         Settled::default()
     }
 
-    /// This member's [mark](crate::marks). Without one, it takes no part in polls.
+    /// This member's [mark](crate::marks) for strict reads. With `None`, it does not answer polls for marks.
     fn mark(&self) -> Option<Mark> {
         None
     }
 
-    /// The statements that a remote key has left blank and whose records are durable, in the order in which they must be
-    /// signed. The engine neither sends nor counts one before its [`Input::Signed`].
+    /// The durable statements that await the remote signer, in the order in which they must be signed. The engine
+    /// neither sends nor counts a statement before its [`Input::Signed`] arrives.
     fn unsigned(&self) -> Vec<Unsigned> {
         Vec::new()
     }
 
-    /// Takes one input. Total: no input makes it fail or panic.
+    /// Processes one input. It must not fail or panic on any input.
     fn step(&mut self, now: Tick, input: Input<Self>) -> Outputs<Self>;
 
-    /// How it stands.
+    /// The current view, leader and progress.
     fn status(&self) -> EngineStatus;
 
-    /// The timer that gives the current view up when it fires; none while it does not run.
+    /// The timer whose expiry abandons the current view, or `None` if it is not running.
     fn view_timer(&self) -> Option<Self::Timer>;
 
-    /// The report that the host must submit to the view service, for as long as it is returned.
+    /// A failure report. The host must keep submitting it to the view service (the root group) while it is returned.
     fn suspicion(&self) -> Option<Suspicion> {
         None
     }
 }
 
-/// A second statement of an engine's persist-before-send rule, against which the simulator checks every message.
+/// An independent model of an engine's persist-before-send rule, against which the simulator checks every message.
 pub trait WriteAheadRules: Engine {
-    /// The safety state that a disk's records add up to.
+    /// The safety state that the durable records imply.
     type Durable: Default + Debug + Send + 'static;
 
     /// Applies a record that became durable.

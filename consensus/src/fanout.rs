@@ -8,23 +8,23 @@ use crate::engine::{Setup, To};
 use std::time::Duration;
 use witan_types::{Committee, SignerSet, ValidatorIndex};
 
-/// The longest retransmission delay is one base timeout for each this many members, up to [`MAX_STRETCH`].
-const MEMBERS_PER_STRETCH: usize = 8;
-const MAX_STRETCH: usize = 8;
-/// The number of members that a fallback asks for a certificate. A few suffice, since usually all have it or none does.
+/// The cap on the retransmission delay is one base timeout per this many members, up to [`MAX_SLOWDOWN`] of them.
+const MEMBERS_PER_SLOWDOWN: usize = 8;
+const MAX_SLOWDOWN: usize = 8;
+/// The number of peers that are asked for a missing certificate. A few suffice: usually all have it or none does.
 const NEIGHBOURS: usize = 3;
 
-/// The factor by which a group of this size slows its retransmissions at most. It is 1 unless the group is large.
-fn stretch(members: usize) -> u32 {
-    u32::try_from((members / MEMBERS_PER_STRETCH).clamp(1, MAX_STRETCH)).unwrap_or(1)
+/// The maximum factor by which a group of this size slows its retransmissions. It is 1 unless the group is large.
+fn slowdown(members: usize) -> u32 {
+    u32::try_from((members / MEMBERS_PER_SLOWDOWN).clamp(1, MAX_SLOWDOWN)).unwrap_or(1)
 }
 
-/// Whether a member repeats a broadcast when its timer with this number fires. The members of a large group take turns.
+/// Whether this member rebroadcasts when timer number `timer` fires. The members of a large group take turns.
 pub(crate) fn is_turn_to_repeat(setup: &Setup, timer: u64) -> bool {
-    timer.wrapping_add(setup.me.0.into()).is_multiple_of(stretch(setup.committee.size()).into())
+    timer.wrapping_add(setup.me.0.into()).is_multiple_of(slowdown(setup.committee.size()).into())
 }
 
-/// One member's choice of recipients.
+/// Chooses the recipients of this member's votes and certificates.
 #[derive(Clone, Debug)]
 pub struct Fanout {
     me: ValidatorIndex,
@@ -56,14 +56,15 @@ impl Fanout {
         self.collectors.contains(member) || (member == self.me && self.collects())
     }
 
-    /// The collectors that follow this member in the committee. It asks them for a certificate that it may have missed,
-    /// because the others take its first retransmission for a surplus vote.
+    /// The next few collectors after this member, in committee order. It asks them for any certificate that it has
+    /// missed, because peers skip the first retransmission of its vote as redundant.
     pub fn neighbours(&self) -> Vec<ValidatorIndex> {
         let (after, before): (Vec<_>, Vec<_>) = self.collectors.iter().partition(|member| *member > self.me);
         after.into_iter().chain(before).take(NEIGHBOURS).collect()
     }
 
-    /// The recipients of a vote that `collector` collects, and `second` too, if there is one.
+    /// The recipients of a vote: `collector`, an optional `second` collector, and all members that do not take part in
+    /// collection. If `collector` is unavailable, the vote is broadcast.
     pub fn of_vote(&self, collector: ValidatorIndex, second: Option<ValidatorIndex>) -> Vec<To> {
         if !self.is_collector(collector) {
             return vec![To::All];
@@ -74,7 +75,7 @@ impl Fanout {
         self.others.iter().filter(needs_it).map(To::One).collect()
     }
 
-    /// The recipients of a certificate that this member has formed from the votes meant for `collector`.
+    /// The recipients of a certificate that this member has formed. Empty unless this member is the `collector`.
     pub fn of_certificate(&self, collector: ValidatorIndex) -> Vec<To> {
         match collector == self.me && self.collects() {
             true if self.collectors == self.others => vec![To::All],
@@ -89,8 +90,8 @@ impl Fanout {
     }
 }
 
-/// The backoff of a large group's retransmissions. A broadcast by every member can itself delay the next block beyond the
-/// next retransmission, so progress lowers the backoff by one step and does not reset it.
+/// The backoff of a large group's retransmissions. A broadcast by every member can itself delay the next block beyond
+/// the next retransmission, so progress lowers the backoff by one step and does not reset it.
 #[derive(Clone, Debug, Default)]
 pub struct Backoff {
     doublings: u32,
@@ -99,7 +100,7 @@ pub struct Backoff {
 
 impl Backoff {
     /// The doublings that take half a base timeout to the longest delay.
-    const MAX_DOUBLINGS: u32 = MAX_STRETCH.ilog2() + 1;
+    const MAX_DOUBLINGS: u32 = MAX_SLOWDOWN.ilog2() + 1;
 
     /// Records a retransmission.
     pub fn on_retransmission(&mut self) {
@@ -115,17 +116,18 @@ impl Backoff {
 
     /// The delay before the next retransmission, in a group of `members` with this base timeout.
     pub fn delay(&self, members: usize, base: Duration) -> Duration {
-        (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(stretch(members)))
+        (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(slowdown(members)))
     }
 
-    /// Like [`Backoff::delay`], but at least `shortest`, and just that without collection.
+    /// The larger of [`Backoff::delay`] (capped at half the maximum timeout) and `shortest`. Without vote collection,
+    /// always `shortest`.
     pub(crate) fn at_least(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
         let delay = self.delay(setup.committee.size(), setup.base_timeout).min(setup.max_timeout / 2);
         if fanout.collects() { delay.max(shortest) } else { shortest }
     }
 
-    /// Extends a view timeout while retransmissions back off, so that the fallback gets its chance. Otherwise a slow
-    /// group would time out again after each block, which is its most expensive work.
+    /// Extends a view timeout while retransmissions back off, so that the fallback broadcast has time to work.
+    /// Otherwise a slow group would time out after every block, and view changes are its most expensive operation.
     pub(crate) fn extend(
         &self,
         setup: &Setup,

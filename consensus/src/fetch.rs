@@ -1,5 +1,5 @@
-//! Missing blocks, fetched among members: what a quorum vouched for must be held, and its ancestors down to the newest
-//! stable block. Messages and bookkeeping are the same for every engine that spreads blocks by proposals.
+//! Fetching of missing blocks from peers, shared by the BFT engines. A member needs every block that a quorum has
+//! certified, and all its ancestors down to the newest stable block.
 
 use crate::engine::{Instance, Rejected, Seq, Tick};
 use crate::pacing::RateLimit;
@@ -11,29 +11,29 @@ use std::time::Duration;
 use witan_types::codec::{bounded, encoded_length};
 use witan_types::{Block, BlockId, Header, Height, SignerSet, ValidatorIndex};
 
-/// The most blocks that one answer to a [`Fetch`] carries.
+/// The maximum number of blocks in a response to a [`Fetch`].
 pub const MAX_FETCHED_BLOCKS: usize = 16;
-/// The most blocks held that neither reach the tree nor stand in a record. A deeper gap is for sealed blocks to fill, and if there are none for
-/// members, once it is known which blocks are in it.
+/// The limit on blocks that are neither connected to the tree nor in the write-ahead log. A deeper gap is filled with
+/// sealed blocks or, if there are none, from peers once the ids of all blocks in the gap are known.
 const MAX_DETACHED_BLOCKS: usize = 128;
-/// Of so many blocks it is remembered that a quorum vouched for them. A deeper gap can be filled by sealed blocks alone.
-const MAX_PASSED_BLOCKS: usize = 8_192;
+/// The maximum number of evicted blocks whose ids are remembered. Only sealed blocks can fill a deeper gap.
+const MAX_EVICTED_BLOCKS: usize = 8_192;
 
 /// Asks for a block and as many of its ancestors as fit, down to a height.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Fetch {
     /// The block.
     pub block: BlockId,
-    /// The asker has everything up to this height.
+    /// The requester has all blocks up to this height.
     pub above: Height,
 }
 
-/// Blocks, each followed by its parent: the first is the one asked for, so all are what a quorum vouched for.
+/// The requested block and its ancestors, newest first. The first block's certificate thus authenticates them all.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Blocks(#[borsh(deserialize_with = "bounded::<MAX_FETCHED_BLOCKS, _, _>")] pub Vec<Arc<Block>>);
 
 impl Blocks {
-    /// Checks that they are a chain of blocks that each pass the engine's own `check`.
+    /// Checks that the blocks form a non-empty chain, and that each passes the engine's `check`.
     pub(crate) fn verify(
         &self,
         instance: &Instance,
@@ -57,59 +57,59 @@ impl Blocks {
 
 /// An answer to a [`Fetch`].
 pub(crate) enum Answer {
-    /// Here they are.
+    /// The requested block and some of its ancestors.
     Blocks(Blocks),
-    /// Not held: the tree starts at this height.
+    /// The block is unavailable. The responder's tree has its root at this height.
     Gone(Height),
 }
 
-/// A block that must be held, and who holds it.
+/// A block that this member needs, and the peers that should have it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Goal {
     pub(crate) block: BlockId,
-    /// Those who signed for it.
+    /// The signers of the block's certificate.
     pub(crate) holders: SignerSet,
-    /// Who built on it, if anyone: asked first.
+    /// The proposer of a child of the block, if any. It is asked first.
     pub(crate) builder: Option<ValidatorIndex>,
 }
 
-/// What fetching remembers.
+/// The state of block fetching, as both requester and responder.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fetching {
-    /// Blocks that a quorum vouched for, whose ancestors are still missing.
+    /// Certified or logged blocks that cannot join the tree because an ancestor is missing.
     detached: BTreeMap<(Height, BlockId), Kept>,
-    /// Such blocks that there was no room for, with their parents.
-    passed: BTreeMap<(Height, BlockId), BlockId>,
+    /// The parent id of each block that was evicted from `detached`.
+    evicted: BTreeMap<(Height, BlockId), BlockId>,
     /// Missing blocks, and how often each was asked for.
     asked: BTreeMap<BlockId, usize>,
-    /// When each member was last given blocks, and up to which height.
+    /// The rate limit on responses to each peer, with the greatest height served.
     served: RateLimit,
 }
 
 impl Fetching {
-    /// Takes a block that is on record or vouched for.
+    /// Adds a block that is certified, directly or through a descendant, or restored from the write-ahead log.
     pub(crate) fn adopt(&mut self, id: BlockId, kept: Kept) {
         self.detached.entry((kept.block.header.height, id)).or_insert(kept);
     }
 
-    /// Takes a block, if it was asked for.
+    /// Adds a block only if it is known to be missing.
     pub(crate) fn offer(&mut self, id: BlockId, block: &Arc<Block>) {
         if self.asked.contains_key(&id) {
             self.adopt(id, Kept { block: Arc::clone(block), seq: None });
         }
     }
 
-    /// The oldest record that a detached block stands in.
+    /// The lowest sequence number among the records of detached blocks.
     pub(crate) fn oldest_record(&self) -> Option<Seq> {
         self.detached.values().filter_map(|kept| kept.seq).min()
     }
 
-    /// Whether something is missing that has not come.
+    /// Whether any needed block is still missing.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.asked.is_empty() || self.sealed_needed().is_some()
     }
 
-    /// The block that keeps `goal` from reaching the tree. None if it does reach it, or never will.
+    /// The highest missing block on the path from `goal` to the tree. `None` if `goal` is connected, or never can be.
     pub(crate) fn missing_below(&self, tree: &Tree, goal: BlockId) -> Option<BlockId> {
         let held = self.detached.keys().rev().find(|(_, id)| *id == goal);
         let mut next = held.copied().unwrap_or((0, goal));
@@ -124,33 +124,33 @@ impl Fetching {
         None
     }
 
-    /// Puts into the tree what reaches it. Of the rest the newest stay, since sealed blocks come from below. Says up to which height these must
-    /// fill the gap, if it is too deep for members.
+    /// Moves detached blocks into the tree where possible. Evicts the lowest of any excess, since sealed blocks fill
+    /// the gap from below. If the buffer is full, returns the height up to which sealed blocks are needed.
     pub(crate) fn attach(&mut self, tree: &mut Tree) -> Option<Height> {
         let root = tree.root().height;
         // Ascending, so parents come first.
         self.detached.retain(|(height, id), kept| *height > root && !tree.insert(*id, kept.clone()));
         let excess = self.unrecorded().count().saturating_sub(MAX_DETACHED_BLOCKS);
-        // What was passed before came again because it was asked for, and the next question starts below it.
-        let is_new = |place: &(Height, BlockId), kept: &mut Kept| {
-            kept.seq.is_none() && !self.passed.contains_key(place)
+        // Never evict a block twice: it was fetched again on purpose, and the next request continues below it.
+        let is_evictable = |place: &(Height, BlockId), kept: &mut Kept| {
+            kept.seq.is_none() && !self.evicted.contains_key(place)
         };
-        let passed: Vec<_> = self.detached.extract_if(.., is_new).take(excess).collect();
-        self.passed.extend(passed.into_iter().map(|(place, kept)| (place, kept.block.header.parent)));
-        let is_over = |(height, _): &(Height, BlockId)| *height <= root;
-        while self.passed.len() > MAX_PASSED_BLOCKS || self.passed.keys().next().is_some_and(is_over) {
-            self.passed.pop_first();
+        let evicted: Vec<_> = self.detached.extract_if(.., is_evictable).take(excess).collect();
+        self.evicted.extend(evicted.into_iter().map(|(place, kept)| (place, kept.block.header.parent)));
+        let is_obsolete = |(height, _): &(Height, BlockId)| *height <= root;
+        while self.evicted.len() > MAX_EVICTED_BLOCKS || self.evicted.keys().next().is_some_and(is_obsolete) {
+            self.evicted.pop_first();
         }
         self.sealed_needed()
     }
 
-    /// What to ask for where no more blocks can be held above the gap. First the block below all that are known, until these reach the
-    /// tree; then those that there was no room for, from the tree up, as many at a time as an answer carries.
+    /// The block to request while the buffer of detached blocks is full. Fetching first walks down until the known ids
+    /// connect `goal` to the tree. It then fetches the evicted blocks again, bottom up, one response at a time.
     fn missing_in_gap(&self, tree: &Tree, goal: BlockId) -> Option<BlockId> {
-        let known = self.detached.keys().chain(self.passed.keys()).find(|(_, id)| *id == goal);
+        let known = self.detached.keys().chain(self.evicted.keys()).find(|(_, id)| *id == goal);
         let (mut place, mut lowest) = (known.copied().unwrap_or((0, goal)), VecDeque::new());
         while tree.place(place.1).is_none() {
-            let parent = match (self.detached.get(&place), self.passed.get(&place)) {
+            let parent = match (self.detached.get(&place), self.evicted.get(&place)) {
                 (Some(kept), _) => {
                     lowest.clear();
                     kept.block.header.parent
@@ -169,18 +169,18 @@ impl Fetching {
         lowest.pop_front()
     }
 
-    /// The heights of detached blocks that stand in no record, ascending.
+    /// The heights of the detached blocks that are not in the write-ahead log, ascending.
     fn unrecorded(&self) -> impl Iterator<Item = Height> {
         self.detached.iter().filter(|(_, kept)| kept.seq.is_none()).map(|((height, _), _)| *height)
     }
 
-    /// Up to which height sealed blocks must come, if no more can be held above: then what members gave would be dropped.
+    /// The height up to which sealed blocks are needed, if the buffer is full and would evict further fetched blocks.
     fn sealed_needed(&self) -> Option<Height> {
         let is_full = self.unrecorded().count() >= MAX_DETACHED_BLOCKS;
         self.unrecorded().next().filter(|_| is_full).map(|lowest| lowest.saturating_sub(1))
     }
 
-    /// Whom to ask for what is missing and was not asked for yet; what `may_be_coming` is only noted.
+    /// The first request for each missing block, with its recipient. Blocks that `may_be_coming` are only noted.
     pub(crate) fn ask(
         &mut self,
         tree: &Tree,
@@ -193,18 +193,18 @@ impl Fetching {
         }
         let missing = missing(goals, |goal| self.missing_below(tree, goal));
         self.asked.retain(|id, _| missing.iter().any(|(block, _)| block == id));
-        let mut questions = Vec::new();
+        let mut requests = Vec::new();
         for (block, goal) in missing {
-            let times = self.asked.entry(block).or_default();
-            if *times == 0 && !may_be_coming(block) {
-                questions.extend(question(tree, me, block, goal, times));
+            let attempts = self.asked.entry(block).or_default();
+            if *attempts == 0 && !may_be_coming(block) {
+                requests.extend(next_request(tree, me, block, goal, attempts));
             }
         }
-        questions
+        requests
     }
 
-    /// Whom to ask next for each block that did not come, and for what is in a gap too deep for [`Fetching::ask`]: sealed blocks may fill it, or
-    /// there are none since nothing is decided.
+    /// Requests each block that is still missing from the next peer. Unlike [`Fetching::ask`], this also fetches while
+    /// the buffer is full, because no sealed blocks will fill the gap if nothing in it is decided.
     pub(crate) fn ask_again(
         &mut self,
         tree: &Tree,
@@ -213,23 +213,24 @@ impl Fetching {
     ) -> Vec<(ValidatorIndex, Fetch)> {
         let missing = if self.sealed_needed().is_some() {
             let missing = missing(goals, |goal| self.missing_in_gap(tree, goal));
-            let times = |(block, _): &(BlockId, Goal)| (*block, self.asked.get(block).copied().unwrap_or(0));
-            self.asked = missing.iter().map(times).collect();
+            let attempts =
+                |(block, _): &(BlockId, Goal)| (*block, self.asked.get(block).copied().unwrap_or(0));
+            self.asked = missing.iter().map(attempts).collect();
             missing
         } else {
             missing(goals, |goal| self.missing_below(tree, goal))
         };
-        let mut questions = Vec::new();
+        let mut requests = Vec::new();
         for (block, goal) in missing {
-            if let Some(times) = self.asked.get_mut(&block) {
-                questions.extend(question(tree, me, block, goal, times));
+            if let Some(attempts) = self.asked.get_mut(&block) {
+                requests.extend(next_request(tree, me, block, goal, attempts));
             }
         }
-        questions
+        requests
     }
 
-    /// Answers at most so often, since an answer is thousands of times as large as what asks for it. Blocks up to `new_up_to` that the
-    /// member was not given before need not wait.
+    /// Answers a request, subject to a rate limit because a response can be thousands of times larger. Heights up to
+    /// `new_up_to` that this peer has not been served before are exempt.
     pub(crate) fn answer(
         &mut self,
         tree: &Tree,
@@ -253,7 +254,7 @@ impl Fetching {
         Some(if held { Answer::Blocks(Blocks(blocks)) } else { Answer::Gone(tree.root().height) })
     }
 
-    /// Believes blocks only as what was asked for, or its ancestors: a quorum vouched for those.
+    /// Accepts a response only if it starts with a requested block, which authenticates the ancestors that follow.
     pub(crate) fn take(&mut self, blocks: Blocks) {
         if blocks.0.first().is_some_and(|first| self.asked.contains_key(&first.id())) {
             blocks.0.into_iter().for_each(|block| self.adopt(block.id(), Kept { block, seq: None }));
@@ -261,7 +262,7 @@ impl Fetching {
     }
 }
 
-/// What each goal lacks, each block once.
+/// The missing block of each goal, without duplicates.
 fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(BlockId, Goal)> {
     let mut missing: Vec<(BlockId, Goal)> = Vec::new();
     for goal in goals {
@@ -271,20 +272,20 @@ fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(B
     missing
 }
 
-/// Asks whoever is next in turn: who built on the block first, then those who signed for it, beginning after this member.
-/// Where leaders take turns, the one whose block did not come is then asked last when this member is to build on it.
-fn question(
+/// Builds a request to the next peer in rotation: the goal's builder, then the signers, starting after this member.
+/// With round-robin leaders, the next leader thus asks its predecessor, whose block did not arrive, last.
+fn next_request(
     tree: &Tree,
     me: ValidatorIndex,
     block: BlockId,
     goal: Goal,
-    times: &mut usize,
+    attempts: &mut usize,
 ) -> Option<(ValidatorIndex, Fetch)> {
     let (before, after): (Vec<_>, Vec<_>) = goal.holders.iter().partition(|holder| *holder < me);
     let holders = goal.builder.into_iter().chain(after).chain(before);
     let holders: Vec<ValidatorIndex> = holders.filter(|holder| *holder != me).collect();
-    let holder = holders.get(times.checked_rem(holders.len()).unwrap_or_default())?;
-    *times = times.saturating_add(1);
+    let holder = holders.get(attempts.checked_rem(holders.len()).unwrap_or_default())?;
+    *attempts = attempts.saturating_add(1);
     Some((*holder, Fetch { block, above: tree.root().height }))
 }
 

@@ -1,8 +1,9 @@
 //! A remote signer's guard: it decides what a validator key may sign, whichever node asks.
 //!
-//! The guard signs only statements that it can parse, and remembers enough of them, for each key and group, to refuse any
-//! that could [conflict](crate::equivocation::conflict) with an earlier one. Its rules are a subset of the engines' own, so
-//! it never refuses a single node that asks in the order of [`Engine::unsigned`](crate::engine::Engine::unsigned).
+//! The guard signs only statements that it can parse. For each key and group, it keeps enough history to refuse any
+//! statement that could [conflict](crate::equivocation::conflict) with an earlier one. Its rules are a subset of the
+//! engines' own, so it never refuses a node that is the key's only user and requests signatures in the order of
+//! [`Engine::unsigned`](crate::engine::Engine::unsigned).
 //!
 //! The host must store [`Guard::take_changes`] durably before it releases a signature.
 
@@ -51,7 +52,7 @@ pub enum Refusal {
     /// The key has signed in a later epoch of the group.
     #[error("the key has signed in epoch {0}, which is later")]
     OldEpoch(Epoch),
-    /// The key has signed later statements, and this one could contradict one that the guard has dropped.
+    /// The statement is too old: it could conflict with signing history that the guard has since dropped.
     #[error("the key has signed later statements")]
     Outdated,
     /// The statement contradicts an earlier one.
@@ -72,7 +73,7 @@ impl Wire for Memory {
     const MAX_BYTES: usize = 16 * 1024;
 }
 
-/// Whether an allowed statement has changed the memory.
+/// `Ok(true)` if a statement is allowed and has changed the signing history, `Ok(false)` if it is allowed and has not.
 type Verdict = Result<bool, Refusal>;
 
 impl Memory {
@@ -105,12 +106,12 @@ impl Guard {
     /// Restores a guard from the latest of its [changes](Guard::take_changes) for each key and group.
     ///
     /// # Errors
-    /// If one does not decode.
+    /// If a stored state does not decode.
     pub fn open(
         chain: ChainId,
         stored: impl IntoIterator<Item = ((PublicKey, GroupId), Vec<u8>)>,
     ) -> Result<Guard, CodecError> {
-        let memories = stored.into_iter().map(|(place, bytes)| Ok((place, Memory::decode(&bytes)?)));
+        let memories = stored.into_iter().map(|(scope, bytes)| Ok((scope, Memory::decode(&bytes)?)));
         let memories = memories.collect::<Result<_, CodecError>>()?;
         Ok(Guard { chain, memories, changed: BTreeSet::new(), planted: Planted::none() })
     }
@@ -131,8 +132,8 @@ impl Guard {
         else {
             return Ok(());
         };
-        let place = (*key, group);
-        match self.memories.get_mut(&place) {
+        let scope = (*key, group);
+        match self.memories.get_mut(&scope) {
             Some(memory) if memory.epoch > epoch && !self.planted.is(PlantedFault::SignsOldEpoch) => {
                 return Err(Refusal::OldEpoch(memory.epoch));
             }
@@ -144,10 +145,10 @@ impl Guard {
             _ => {
                 let mut memory = Memory::new(epoch);
                 memory.admit(claim, statement, self.planted)?;
-                self.memories.insert(place, memory);
+                self.memories.insert(scope, memory);
             }
         }
-        self.changed.insert(place);
+        self.changed.insert(scope);
         Ok(())
     }
 
@@ -155,7 +156,7 @@ impl Guard {
     pub fn take_changes(&mut self) -> Vec<((PublicKey, GroupId), Vec<u8>)> {
         let changed = std::mem::take(&mut self.changed).into_iter();
         let stored = changed.filter(|_| !self.planted.is(PlantedFault::StoresNothing));
-        stored.filter_map(|place| Some((place, self.memories.get(&place)?.encode()))).collect()
+        stored.filter_map(|scope| Some((scope, self.memories.get(&scope)?.encode()))).collect()
     }
 
     /// The latest epoch in which each key has signed for each group.

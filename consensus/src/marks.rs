@@ -1,8 +1,9 @@
-//! The rule by which a node learns, without a block, that it has executed every block that anyone had executed before.
+//! Linearizable reads without ordering a block: the rule by which a node learns that its ledger is up to date.
 //!
-//! The node polls the members for their *marks*. Before any honest node executes a block, a quorum has raised its marks to
-//! that block, and they never fall below it again. Any two quorums share an honest member. A node whose ledger has reached
-//! the marks of a quorum, all taken after some moment, has therefore executed every block that was executed by then.
+//! The node polls the members for their *marks*. Before any honest node executes a block, a quorum has raised its marks
+//! to that block, and they never fall below it again. Any two quorums share an honest member. A node whose ledger has
+//! reached the marks of a quorum, all taken after some moment, has therefore executed every block that was executed by
+//! then.
 //!
 //! | Engine | Mark | Quorum |
 //! |---|---|---|
@@ -15,10 +16,10 @@
 
 use witan_types::{EngineKind, Epoch, Header};
 
-/// A member's bound on the blocks that it has helped to decide: a round under HotStuff, and otherwise a height.
+/// A member's upper bound on the blocks that it has helped to decide: a round under HotStuff, and otherwise a height.
 pub type Mark = u64;
 
-/// The highest mark of `epoch` that a ledger with this latest block has reached.
+/// The highest mark of `epoch` that a ledger has reached, given its latest block `tip`.
 pub fn reached(engine: EngineKind, epoch: Epoch, tip: &Header) -> Mark {
     match engine {
         // The epoch's base counts as round 0, whatever its tag.
@@ -28,8 +29,8 @@ pub fn reached(engine: EngineKind, epoch: Epoch, tip: &Header) -> Mark {
     }
 }
 
-/// The lowest mark that covers `quorum` of these marks, or `None` if there are too few. A liar's inflated mark is left out
-/// as soon as enough others have answered.
+/// The `quorum`-th lowest of these marks, or `None` if there are too few. A Byzantine member's inflated mark is thus
+/// ignored as soon as enough others have answered.
 pub fn required(marks: impl IntoIterator<Item = Mark>, quorum: usize) -> Option<Mark> {
     let mut marks: Vec<Mark> = marks.into_iter().collect();
     marks.sort_unstable();

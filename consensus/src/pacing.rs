@@ -1,4 +1,4 @@
-//! Time as engines use it: time-outs that back off and differ from member to member, and answers whose rate is limited.
+//! Timeouts with backoff and jitter, cancellable timers, and per-peer rate limits.
 
 use crate::engine::{Setup, Tick};
 use crate::fanout::{Backoff, Fanout};
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{ValidatorIndex, sha256};
 
-/// The base time-out, half as long again for each of `times`, capped at the longest.
+/// The base timeout multiplied by 1.5 to the power of `times`, capped at the maximum timeout.
 pub(crate) fn backed_off(setup: &Setup, times: u64) -> Duration {
     let mut timeout = setup.base_timeout.min(setup.max_timeout);
     for _ in 0..times.min(64) {
@@ -15,7 +15,7 @@ pub(crate) fn backed_off(setup: &Setup, times: u64) -> Duration {
     timeout
 }
 
-/// `timeout` and up to `thousandths` of it more, by a choice that differs from member to member and view to view.
+/// Adds jitter of up to `thousandths` / 1000 of `timeout`, derived from the seed, the member and the view.
 pub(crate) fn spread(setup: &Setup, view: u64, timeout: Duration, thousandths: u32) -> Duration {
     let (seed, me) = (setup.seed.to_le_bytes(), setup.me.0.to_le_bytes());
     let choice = sha256(&[b"witan time-out", &seed, &me, &view.to_le_bytes()]);
@@ -24,36 +24,36 @@ pub(crate) fn spread(setup: &Setup, view: u64, timeout: Duration, thousandths: u
     timeout.saturating_add(timeout / 1000 * share)
 }
 
-/// Leaders whose last turn was given up, and whether they have been heard of since.
+/// The leaders whose last turn timed out, and whether each has sent a message since.
 ///
-/// A group with a dead member would otherwise wait a whole time-out in each of its turns. Whom to doubt is each member's
-/// own affair: only how long it waits depends on it, and nothing that it signs.
+/// They get shorter timeouts, so that a crashed member does not cost a full timeout in each of its turns. Members need
+/// not agree on this set: it affects only how long they wait, not what they may sign.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Doubts {
     failed: BTreeMap<ValidatorIndex, bool>,
 }
 
 impl Doubts {
-    /// A turn of this leader was given up.
+    /// Records that this leader's turn timed out.
     pub(crate) fn failed(&mut self, leader: ValidatorIndex) {
         self.failed.insert(leader, false);
     }
 
-    /// A turn of this leader brought a block.
+    /// Records that this leader's turn produced a block.
     pub(crate) fn succeeded(&mut self, leader: ValidatorIndex) {
         self.failed.remove(&leader);
     }
 
-    /// This member said something.
+    /// Records that a message from this member has arrived.
     pub(crate) fn heard(&mut self, member: ValidatorIndex) {
         if let Some(heard) = self.failed.get_mut(&member) {
             *heard = true;
         }
     }
 
-    /// How long to wait for `leader` in `view`, after `failures` views given up in a row: longer with each, capped; half
-    /// of the base if its last turn was given up too, an eighth if it was silent ever since. At most f + 1 times in a row
-    /// is that so short: then every leader has its full time, doubted or not.
+    /// The timeout for `leader` in `view`, with capped backoff over `failures` consecutive failed views. A leader whose
+    /// last turn timed out gets half the base timeout, or an eighth if it has been silent since. After f + 1
+    /// consecutive failures, every leader gets the full timeout.
     pub(crate) fn patience(
         &self,
         setup: &Setup,
@@ -63,7 +63,7 @@ impl Doubts {
     ) -> Duration {
         let few = usize::try_from(failures).is_ok_and(|few| few <= setup.committee.max_faulty());
         let timeout = match self.failed.get(&leader).filter(|_| few) {
-            // Silence means nothing while votes go to collectors.
+            // Under vote collection a live member may seem silent, because it sends its votes only to collectors.
             Some(false) if !fanout.is_collector(leader) => setup.base_timeout / 8,
             Some(_) => setup.base_timeout / 2,
             None => backed_off(setup, failures),
@@ -72,7 +72,7 @@ impl Doubts {
     }
 }
 
-/// A timer that can be stopped. Hosts cancel no timer, so each setting has a number, and only the latest counts.
+/// A cancellable timer. Hosts never cancel timers, so each start gets a serial number, and stale ones are ignored.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Countdown {
     number: u64,
@@ -80,7 +80,7 @@ pub(crate) struct Countdown {
 }
 
 impl Countdown {
-    /// Starts a new setting, and returns its number.
+    /// Starts or restarts the timer, and returns its new serial number.
     pub(crate) fn start(&mut self) -> u64 {
         *self = Countdown { number: self.number.wrapping_add(1), is_running: true };
         self.number
@@ -90,12 +90,12 @@ impl Countdown {
         self.is_running = false;
     }
 
-    /// The number of the running setting.
+    /// The timer's serial number, if it is running.
     pub(crate) fn running(&self) -> Option<u64> {
         self.is_running.then_some(self.number)
     }
 
-    /// Handles a timeout. Returns whether it is the running setting's, which it ends.
+    /// Handles a timeout. If `number` is current, stops the timer and returns true.
     pub(crate) fn fires(&mut self, number: u64) -> bool {
         let is_current = self.running() == Some(number);
         self.is_running &= !is_current;
@@ -103,22 +103,22 @@ impl Countdown {
     }
 }
 
-/// How often something is done for each member.
+/// A per-peer rate limit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RateLimit {
-    /// When that was, and the highest number that the member was given.
+    /// For each peer, the start of its current interval and the highest item number that it was served.
     last: BTreeMap<ValidatorIndex, (Tick, u64)>,
 }
 
 impl RateLimit {
-    /// Whether `gap` has passed since this was last done for the member; if so, it counts as done now.
+    /// Whether `gap` has passed since the member's interval began. If so, starts a new interval.
     pub(crate) fn is_due(&mut self, member: ValidatorIndex, now: Tick, gap: Duration) -> bool {
         self.new_above(member, (now, gap), 0).is_some()
     }
 
-    /// Above which number a member may be given things that are numbered up to `newest`: 0, if `gap` has passed since it
-    /// last could have all; else what it was given before, so that nothing new has to wait, and whoever asks without end
-    /// gets each thing once. None, if nothing is new.
+    /// Limits the serving of items numbered up to `newest`, and returns the number above which `member` may be served.
+    /// Once per `gap` this is 0. Otherwise it is the highest number already served, or `None` if no item is newer. New
+    /// items thus never wait, while a flood of requests gets each item only once per interval.
     pub(crate) fn new_above(
         &mut self,
         member: ValidatorIndex,

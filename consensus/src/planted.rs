@@ -1,8 +1,8 @@
-//! Where tests plant a mistake: an engine asks here before it asks its rules. In a node nothing can be planted.
+//! The hook for mutation tests. Engines consult it before their safety rules. A production build has no mutants.
 
 use std::marker::PhantomData;
 
-/// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.
+/// The enabled mutant, if any. The type is zero-sized except in tests and with the feature `planted-faults`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Planted<F> {
     #[cfg(any(test, feature = "planted-faults"))]
@@ -11,7 +11,7 @@ pub(crate) struct Planted<F> {
 }
 
 impl<F: Copy + PartialEq> Planted<F> {
-    /// None.
+    /// Enables no mutant.
     pub(crate) fn none() -> Planted<F> {
         Planted {
             #[cfg(any(test, feature = "planted-faults"))]
@@ -20,19 +20,19 @@ impl<F: Copy + PartialEq> Planted<F> {
         }
     }
 
-    /// This one.
+    /// Enables the mutant `fault`.
     #[cfg(any(test, feature = "planted-faults"))]
     pub(crate) fn one(fault: F) -> Planted<F> {
         Planted { fault: Some(fault), of: PhantomData }
     }
 
-    /// Whether it is this one.
+    /// Whether the mutant `fault` is enabled.
     #[cfg(any(test, feature = "planted-faults"))]
     pub(crate) fn is(&self, fault: F) -> bool {
         self.fault == Some(fault)
     }
 
-    /// Whether it is this one.
+    /// Always false: this build has no mutants.
     #[cfg(not(any(test, feature = "planted-faults")))]
     pub(crate) fn is(&self, _fault: F) -> bool {
         false

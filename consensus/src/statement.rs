@@ -3,12 +3,12 @@
 
 use witan_types::BlockId;
 
-/// The claim of a vote, a timeout or a view change. It is unverified.
+/// The unverified summary of a vote, a timeout or a view change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Statement {
     /// A vote for a block.
     Vote {
-        /// Whether it belongs to the phase that finalizes, and so binds the sender's later reports.
+        /// Whether this is a HotStuff order vote or a PBFT commit, which the sender's later reports must reflect.
         is_final: bool,
         /// The round or view.
         view: u64,
@@ -17,11 +17,11 @@ pub enum Statement {
         /// The block.
         block: BlockId,
     },
-    /// The sender gives up a round or view.
+    /// A HotStuff timeout or a PBFT view change.
     Report {
-        /// That round or view.
+        /// The round or view that the sender abandons.
         view: u64,
-        /// The report covers the sender's final votes up to this number. It may omit a higher one.
+        /// The round or height up to which the report reflects the sender's final votes. It may omit higher votes.
         covers: u64,
     },
 }
@@ -46,10 +46,10 @@ impl Statement {
 /// An engine's progress.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Settled {
-    /// Its round or view. Reports about earlier ones are stale.
+    /// The current round or view. Reports about earlier ones are stale.
     pub view: u64,
-    /// Its round, or the height that it has decided.
+    /// HotStuff's current round, or PBFT's decided height.
     pub number: u64,
-    /// For each phase, the newest vote for which it holds a certificate.
+    /// For each voting phase, the newest vote for which the engine holds a certificate.
     pub votes: [Option<Statement>; 2],
 }

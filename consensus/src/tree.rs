@@ -1,11 +1,11 @@
-//! The tree of blocks above the newest stable one: those voted for here, and those that a quorum vouched for.
+//! The tree of blocks above the newest stable block: those that this member voted for, or that a quorum certified.
 
 use crate::engine::Seq;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Header, Height, ValidatorIndex};
 
-/// Where a block stands.
+/// A block's position in the tree, with the header fields that engines need.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Place {
     pub(crate) height: Height,
@@ -18,7 +18,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Where the block of `header` stands.
+    /// Summarizes `header`. `base` is the id of the epoch's base block.
     pub(crate) fn of(header: &Header, id: BlockId, base: BlockId) -> Place {
         let tag = if id == base { 0 } else { header.tag };
         let Header { height, parent, time_ms, proposer, .. } = *header;
@@ -26,12 +26,12 @@ impl Place {
     }
 }
 
-/// The places of a path downwards that are above `height`, oldest first.
+/// The part of a descending path that is above `height`, in ascending order.
 pub(crate) fn ascending(path: &[Place], height: Height) -> Vec<Place> {
     path.iter().rev().filter(|place| place.height > height).copied().collect()
 }
 
-/// A block with the place of its record, if it has one.
+/// A block with the sequence number of its log record, if it has one.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept {
     pub(crate) block: Arc<Block>,
@@ -60,7 +60,7 @@ impl Tree {
         self.kept.get(&id)
     }
 
-    /// Where a block of the tree stands, the root included.
+    /// The position of a block in the tree, which may be the root.
     pub(crate) fn place(&self, id: BlockId) -> Option<Place> {
         if id == self.root.id {
             return Some(self.root);
@@ -68,7 +68,7 @@ impl Tree {
         self.kept.get(&id).map(|kept| Place::of(&kept.block.header, id, self.base))
     }
 
-    /// Adds a block whose parent is here and one below it. Says whether it is in the tree now.
+    /// Adds a block if its parent is in the tree at the preceding height, and returns whether that is the case.
     pub(crate) fn insert(&mut self, id: BlockId, kept: Kept) -> bool {
         let header = &kept.block.header;
         let fits = self
@@ -80,14 +80,14 @@ impl Tree {
         fits
     }
 
-    /// Notes where a block's record is.
+    /// Stores the sequence number of a block's log record.
     pub(crate) fn note_record(&mut self, id: BlockId, seq: Seq) {
         if let Some(kept) = self.kept.get_mut(&id) {
             kept.seq = Some(seq);
         }
     }
 
-    /// The places from `id` down to just above `height`, `id` first; the root is no part of it.
+    /// The block `id` and its ancestors above `height`, newest first and without the root.
     pub(crate) fn path_down(&self, id: BlockId, height: Height) -> Vec<Place> {
         let mut path = Vec::new();
         let mut next = self.place(id);
@@ -112,7 +112,7 @@ impl Tree {
         }
     }
 
-    /// The oldest record that a block of the tree stands in.
+    /// The lowest sequence number among the records of the tree's blocks.
     pub(crate) fn oldest_record(&self) -> Option<Seq> {
         self.kept.values().filter_map(|kept| kept.seq).min()
     }

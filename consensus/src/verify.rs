@@ -1,4 +1,4 @@
-//! What every engine verifies in the same way before a message reaches `step`.
+//! Message checks that the engines share, and the construction of equivocation evidence.
 
 use crate::engine::{Evidence, Instance, Rejected};
 use std::collections::BTreeSet;
@@ -23,19 +23,18 @@ pub fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     }
 }
 
-/// What a message is verified against: where its signatures must count, who may sign, and by which rules.
+/// The context for verifying a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Verifier<'a, J> {
-    /// Where signatures must count.
+    /// The scope in which signatures must be valid.
     pub(crate) instance: &'a Instance,
-    /// Who votes.
     pub(crate) committee: &'a Committee,
     /// The engine's rules.
     pub(crate) rules: J,
 }
 
 impl<J> Verifier<'_, J> {
-    /// The author's own signature.
+    /// Checks that `author` is a member and has signed `message`.
     pub(crate) fn check_signature(
         &self,
         author: ValidatorIndex,
@@ -52,7 +51,7 @@ impl<J> Verifier<'_, J> {
         }
     }
 
-    /// A quorum's signatures on one message; `what` they make, for whoever reads the refusal.
+    /// Checks that a quorum has signed `message`. `what` names the certificate in the error.
     pub(crate) fn check_quorum(
         &self,
         signatures: &QuorumSignatures,
@@ -64,12 +63,12 @@ impl<J> Verifier<'_, J> {
     }
 }
 
-/// Who was accused of what.
+/// The equivocations already reported, by validator and kind of conflict.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accused(BTreeSet<(ValidatorIndex, &'static str)>);
 
 impl Accused {
-    /// The evidence against a liar, once for each kind of lie.
+    /// Builds evidence of an equivocation, at most once per validator and kind of conflict.
     pub(crate) fn evidence(
         &mut self,
         committee: &Committee,

@@ -27,9 +27,9 @@ fn goal(block: &Block) -> Goal {
     Goal { block: block.id(), holders: [ValidatorIndex(1)].into_iter().collect(), builder: None }
 }
 
-/// As while it catches up under load: sealed blocks come from below, new ones are certified above, and members have truncated what is between.
+/// Models catching up under load: old blocks arrive sealed, new ones are certified, and peers have truncated the rest.
 #[test]
-fn a_member_far_behind_keeps_the_newest_blocks_alone_and_joins_once_sealed_ones_reach_them() {
+fn a_lagging_member_keeps_only_the_newest_blocks_until_sealed_blocks_close_the_gap() {
     let chain = chain(1_000);
     let (mut tree, mut fetching) = (Tree::new(&chain[0].header, chain[0].id()), Fetching::default());
     let mut behind = None;
@@ -50,7 +50,7 @@ fn a_member_far_behind_keeps_the_newest_blocks_alone_and_joins_once_sealed_ones_
 }
 
 #[test]
-fn blocks_on_record_stay_however_many_and_what_they_lack_is_asked_for() {
+fn logged_blocks_are_never_evicted_and_their_missing_ancestor_is_requested() {
     let chain = chain(1_000);
     let (mut tree, mut fetching) = (Tree::new(&chain[0].header, chain[0].id()), Fetching::default());
     for block in &chain[2..] {
@@ -64,9 +64,9 @@ fn blocks_on_record_stay_however_many_and_what_they_lack_is_asked_for() {
     assert!(tree.place(chain[999].id()).is_some());
 }
 
-/// As after a long partition in which blocks were certified and none was final: no seal exists that could bring them. So many blocks are in an
-/// answer, and those at these heights are on record.
-fn fill_a_deep_gap(answered: usize, on_record: std::ops::Range<usize>) {
+/// Models a long partition in which blocks were certified but none was decided, so no sealed blocks can fill the gap.
+/// Each response has at most `per_response` blocks, and the heights in `logged` are in the write-ahead log.
+fn fill_a_deep_gap(per_response: usize, logged: std::ops::Range<usize>) {
     let chain = chain(1_000);
     let root = || Tree::new(&chain[0].header, chain[0].id());
     let (mut theirs, mut mine) = (root(), root());
@@ -74,28 +74,28 @@ fn fill_a_deep_gap(answered: usize, on_record: std::ops::Range<usize>) {
         assert!(theirs.insert(block.id(), Kept { block: Arc::clone(block), seq: None }));
     }
     let (mut member, mut fetching) = (Fetching::default(), Fetching::default());
-    for block in &chain[on_record.clone()] {
+    for block in &chain[logged.clone()] {
         fetching.adopt(block.id(), Kept { block: Arc::clone(block), seq: Some(block.header.height) });
     }
     let goals = [goal(&chain[999])];
-    let mut questions = fetching.ask(&mine, ValidatorIndex(0), &goals, |_| false);
+    let mut requests = fetching.ask(&mine, ValidatorIndex(0), &goals, |_| false);
     let mut rounds = 0;
     while mine.place(chain[999].id()).is_none() {
         rounds += 1;
-        assert!(rounds < 2 * 1_000 / answered + 10, "each answer brings it further");
+        assert!(rounds < 2 * 1_000 / per_response + 10, "each answer brings it further");
         assert!(fetching.is_waiting());
-        for (_, fetch) in std::mem::take(&mut questions) {
+        for (_, fetch) in std::mem::take(&mut requests) {
             let now = Tick(Duration::from_secs(rounds as u64));
             let answer = member.answer(&theirs, ValidatorIndex(0), fetch, (now, Duration::from_millis(1)), 0);
             let Some(Answer::Blocks(mut blocks)) = answer else { panic!("members hold it") };
-            blocks.0.truncate(answered);
+            blocks.0.truncate(per_response);
             fetching.take(blocks);
         }
         fetching.attach(&mut mine);
-        assert!(fetching.detached.len() <= MAX_DETACHED_BLOCKS + MAX_FETCHED_BLOCKS + on_record.len());
-        questions = fetching.ask(&mine, ValidatorIndex(0), &goals, |_| false);
-        if questions.is_empty() {
-            questions = fetching.ask_again(&mine, ValidatorIndex(0), &goals);
+        assert!(fetching.detached.len() <= MAX_DETACHED_BLOCKS + MAX_FETCHED_BLOCKS + logged.len());
+        requests = fetching.ask(&mine, ValidatorIndex(0), &goals, |_| false);
+        if requests.is_empty() {
+            requests = fetching.ask_again(&mine, ValidatorIndex(0), &goals);
         }
     }
 }
@@ -106,7 +106,7 @@ fn a_deep_gap_without_sealed_blocks_is_filled_by_members() {
 }
 
 #[test]
-fn a_deep_gap_is_filled_by_answers_that_carry_few_large_blocks_and_around_what_is_on_record() {
+fn a_deep_gap_is_filled_despite_short_responses_and_logged_blocks_inside_it() {
     fill_a_deep_gap(4, 0..0);
     fill_a_deep_gap(4, 20..50);
     fill_a_deep_gap(MAX_FETCHED_BLOCKS, 20..50);

@@ -40,7 +40,7 @@ pub(super) fn parse(
     if domain.chain != chain && !planted.is(PlantedFault::SignsOtherChain) {
         return Err(Refusal::OtherChain);
     }
-    // Each group costs memory.
+    // Each group has its own signing history, so this limit bounds memory.
     require((domain.group.0 as usize) < MAX_GROUP_IDS)?;
     let claim = match domain.role {
         Role::Transaction => {

@@ -3,17 +3,17 @@
 /// A rule of the guard that a test has disabled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// A request is refused when it comes again.
+    /// A repeat of an already signed request is refused.
     RefusesRepeats,
     /// Any chain's statements are signed.
     SignsOtherChain,
     /// Any transaction is signed.
     SignsAnyTransaction,
-    /// An earlier epoch starts anew.
+    /// A statement of an earlier epoch is signed, which resets the signing history.
     SignsOldEpoch,
     /// No change reaches the disk.
     StoresNothing,
-    /// Two results of one block are signed.
+    /// Two different execution results are signed for one height.
     SealsTwice,
     /// A result is signed at a height that has left the window.
     SealsBelowWindow,
@@ -39,6 +39,6 @@ pub enum PlantedFault {
     HidesCommit,
     /// PBFT: a view change that hides a commit that has left the window.
     HidesDroppedCommit,
-    /// PBFT: two new views for one view.
+    /// PBFT: two different new-view messages for one view.
     AnnouncesTwice,
 }

@@ -30,7 +30,7 @@ impl Claim {
     }
 }
 
-/// The round and digest of the last statement of a kind, which is the only one that an engine asks for again.
+/// The round and digest of the last signed statement of a kind. An engine never requests an older statement again.
 type Last = Option<(Round, Hash)>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
@@ -67,7 +67,7 @@ impl Signed {
                         || planted.is(PlantedFault::OrdersAfterTimeout)),
                 rules::after_order_vote(promises, round),
             ),
-            // Peers check that the round was entered by a certificate.
+            // Assume a timeout certificate for the previous round: peers check certificates, and the guard cannot.
             Kind::Timeout => (
                 rules::may_time_out(&promises, round, certified, round.checked_sub(1)),
                 rules::after_timeout(promises, round),
@@ -84,7 +84,8 @@ impl Signed {
         }) {
             after.one_chain_round = promises.one_chain_round;
         }
-        (*last, self.promises) = (Some((round, digest)), after);
+        *last = Some((round, digest));
+        self.promises = after;
         Ok(true)
     }
 }

@@ -1,4 +1,4 @@
-//! The guard's rules for PBFT: views only rise, a view has one block at each height, and a view change reports every commit.
+//! The guard's PBFT rules: views only rise, a view has one block per height, and a view change reports every commit.
 
 use super::claim::decode;
 use super::{PlantedFault, Refusal, Verdict};
@@ -8,8 +8,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use witan_types::{Hash, Height};
 
-/// The number of heights whose votes the guard remembers. An engine votes at most so far above its stable block, so every
-/// dropped vote is for a block that it knows to be final.
+/// The number of heights whose votes the guard remembers. An engine votes at most this far above its stable block, so
+/// every dropped vote is at a height that the engine knows to be final.
 const KEPT_HEIGHTS: Height = WINDOW as Height;
 
 pub(super) enum Claim {
@@ -87,8 +87,8 @@ impl Signed {
         Ok(true)
     }
 
-    /// Whether a view change to `next` omits a commit. One of `next` itself may have replaced an earlier commit at its
-    /// height, so its height must be reported too, which no valid view change can do.
+    /// Whether a view change to `next` omits a signed commit above its decided height. A commit in view `next` itself
+    /// always counts as omitted: it may have overwritten an earlier commit, and no valid view change can report it.
     fn is_hidden_by(&self, next: View, claims: &Claims, planted: Planted<PlantedFault>) -> bool {
         let is_reported = |height: Height, view: View| {
             view < next && claims.prepared.iter().any(|it| it.block.height == height && it.view >= view)

@@ -93,7 +93,7 @@ fn enrol() -> Op {
     approve(Action::Enrol { group: GroupId(1), epoch: Epoch(1), log: LogId::GENESIS })
 }
 
-/// Asks a signer that restarts from its disk before every request.
+/// Requests each signature from a guard that restarts from its stored state before every request.
 fn ask(statements: &[Unsigned], fault: Option<PlantedFault>) -> Vec<Result<(), Refusal>> {
     let mut disk = BTreeMap::new();
     let answer = |statement: &Unsigned| {
@@ -200,7 +200,7 @@ fn only_a_validators_statements_are_signed() {
 }
 
 #[test]
-fn keys_and_groups_are_guarded_apart() {
+fn each_key_and_group_has_its_own_signing_history() {
     let mut guard = Guard::open(CHAIN, []).unwrap();
     let (other, later) = (PublicKey([8; 32]), Instance { group: GroupId(255), epoch: Epoch(9), ..FIRST });
     for (key, statement) in [(KEY, seal_in(later, 1, 3)), (KEY, seal(1, 1)), (other, seal(1, 2))] {

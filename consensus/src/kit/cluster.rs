@@ -1,5 +1,5 @@
-//! A cluster of one engine under a seeded scheduler: late, lost and repeated messages, crashes at any record, slow
-//! disks. It checks the laws that every engine obeys at every step.
+//! A simulated cluster of one engine under a seeded scheduler, with delayed, lost and duplicated messages, crashes
+//! between any two records, and slow disks. It checks the safety invariants at every step.
 
 use super::Subject;
 use super::fixtures::{Choices, sealed, setup};
@@ -10,36 +10,36 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use witan_types::{BlockId, Header, Height, Payload, Seal, ValidatorIndex, View, Wire};
 
-/// How unkind the world is.
+/// The rates of injected faults, and the network and disk latencies.
 #[derive(Clone, Copy, Debug)]
 pub struct Weather {
-    /// One in so many messages is lost; 0 for none.
+    /// On average, one in this many messages is lost; 0 for none.
     pub lost_once_in: u64,
-    /// One in so many messages comes twice; 0 for none.
+    /// On average, one in this many messages is duplicated; 0 for none.
     pub twice_once_in: u64,
-    /// The longest a message takes, in milliseconds.
+    /// The maximum message delay, in milliseconds.
     pub delay_ms: u64,
-    /// One in so many events is a crash; 0 for none.
+    /// On average, a member crashes once in this many events; 0 for never.
     pub crash_once_in: u64,
-    /// The longest a write takes, in milliseconds.
+    /// The maximum latency of a disk write, in milliseconds.
     pub disk_ms: u64,
 }
 
 impl Weather {
-    /// Everything arrives, soon.
+    /// Short delays and no faults.
     pub const FAIR: Weather =
         Weather { lost_once_in: 0, twice_once_in: 0, delay_ms: 20, crash_once_in: 0, disk_ms: 5 };
-    /// Everything goes wrong.
+    /// Long delays, lost and duplicated messages, and crashes.
     pub const FOUL: Weather =
         Weather { lost_once_in: 8, twice_once_in: 10, delay_ms: 600, crash_once_in: 400, disk_ms: 60 };
 }
 
-/// What happens at some time.
+/// A scheduled event. An event with a `life` is ignored if its node has crashed since it was scheduled.
 enum Event<E: Engine> {
     Arrives { from: usize, to: usize, bytes: Vec<u8> },
     Fires { node: usize, life: u32, timer: E::Timer, set: u64 },
     Drafted { node: usize, life: u32, turn: Turn, number: u64 },
-    Judged { node: usize, life: u32, id: BlockId },
+    ValidationDone { node: usize, life: u32, id: BlockId },
     Synced { node: usize, life: u32 },
     Restarts { node: usize },
     Stabilises { node: usize, life: u32, header: Header },
@@ -48,7 +48,7 @@ enum Event<E: Engine> {
     ViewSealed { node: usize },
 }
 
-/// What waits for records to be durable.
+/// Outputs that are held until the record `after` is durable.
 struct Waiting<E: Engine> {
     after: Option<Seq>,
     outputs: Outputs<E>,
@@ -63,14 +63,14 @@ struct Node<E: Engine> {
     unsynced: VecDeque<(Seq, Vec<u8>)>,
     waiting: VecDeque<Waiting<E>>,
     timers: BTreeMap<E::Timer, u64>,
-    /// A turn that waits for work.
+    /// A payload request that is deferred until there is work.
     turn: Option<Turn>,
     newest_turn: u64,
-    /// Released decisions of this life.
+    /// The last height that was decided or fetched. A restart resets it to `durable`.
     last_decided: Height,
-    /// Where sealed blocks took it: decisions up to here may still have waited for the disk.
-    jumped: Height,
-    /// What its ledger has executed and flushed.
+    /// The height reached by fetching sealed blocks. Decisions up to it may arrive late, after waiting for an fsync.
+    fetched: Height,
+    /// The height up to which the ledger has executed and flushed blocks.
     durable: Height,
     stable: Header,
     stable_seal: Option<Seal>,
@@ -88,16 +88,16 @@ pub struct Cluster<E: Engine> {
     now: Duration,
     count: u64,
     choices: Choices,
-    /// How things are now.
+    /// The current fault rates and latencies.
     pub weather: Weather,
     cut: Option<usize>,
-    /// From whom to whom nothing arrives.
+    /// A one-way link `(from, to)` that drops all messages.
     cut_line: Option<(usize, usize)>,
-    /// Whether the hosts say that work waits.
+    /// Whether the hosts report pending work.
     work: bool,
-    /// The one chain: what anyone decided, by height.
+    /// The blocks that any member has decided, by height.
     pub chain: BTreeMap<Height, Header>,
-    /// Whether blocks become stable, now and then.
+    /// Whether hosts periodically report decided blocks as stable.
     pub stabilises: bool,
     /// Messages sent.
     pub sent: u64,
@@ -126,7 +126,7 @@ impl<E: Engine> Cluster<E> {
                 turn: None,
                 newest_turn: 0,
                 last_decided: base.height,
-                jumped: base.height,
+                fetched: base.height,
                 durable: base.height,
                 stable: base,
                 stable_seal: None,
@@ -155,14 +155,16 @@ impl<E: Engine> Cluster<E> {
         cluster
     }
 
-    /// Lets `events` things happen. False once nothing is left to happen.
+    /// Processes up to `events` events. Returns false if the queue runs out first.
     pub fn run(&mut self, events: usize) -> bool {
-        (0..events).all(|_| self.happen())
+        (0..events).all(|_| self.process_event())
     }
 
-    /// Ends the bad weather: everyone runs, every message arrives.
+    /// Stops injecting faults, removes partitions, and restarts all stopped members.
     pub fn heal(&mut self) {
-        (self.weather, self.cut, self.cut_line) = (Weather::FAIR, None, None);
+        self.weather = Weather::FAIR;
+        self.cut = None;
+        self.cut_line = None;
         for node in 0..self.nodes.len() {
             if self.nodes[node].engine.is_none() {
                 self.start(node);
@@ -170,17 +172,17 @@ impl<E: Engine> Cluster<E> {
         }
     }
 
-    /// Tells every host whether work waits.
+    /// Sets whether the hosts have pending work.
     pub fn set_work(&mut self, work: bool) {
         self.work = work;
         for node in 0..self.nodes.len() {
-            self.give(node, Input::Pending(work));
+            self.deliver(node, Input::Pending(work));
             let turn = self.nodes[node].turn.take_if(|_| work);
             turn.into_iter().for_each(|turn| self.answer(node, turn));
         }
     }
 
-    /// Ends a member, until [`Cluster::heal`].
+    /// Crashes a member. [`Cluster::heal`] restarts it.
     pub fn stop(&mut self, node: usize) {
         let host = &mut self.nodes[node];
         host.engine = None;
@@ -189,19 +191,19 @@ impl<E: Engine> Cluster<E> {
         host.waiting.clear();
         host.timers.clear();
         host.turn = None;
-        // Peers see a closed connection after some crashes only.
+        // Only every second crash is visible to peers as a closed connection.
         if host.life.is_multiple_of(2) {
             let me = host.setup.me;
-            (0..self.nodes.len()).for_each(|peer| self.give(peer, Input::Disconnected(me)));
+            (0..self.nodes.len()).for_each(|peer| self.deliver(peer, Input::Disconnected(me)));
         }
     }
 
-    /// Loses every message between members below `place` and the others.
+    /// Partitions the members with an index below `place` from the others.
     pub fn cut_at(&mut self, place: usize) {
         self.cut = Some(place);
     }
 
-    /// Loses every message from one member to another.
+    /// Drops all messages from one member to another, in that direction only.
     pub fn cut_line(&mut self, from: usize, to: usize) {
         self.cut_line = Some((from, to));
     }
@@ -213,12 +215,12 @@ impl<E: Engine> Cluster<E> {
         running.map(|engine| engine.status().decided).min().unwrap()
     }
 
-    /// What has been decided by anyone.
+    /// The highest height that any member has decided.
     pub fn highest(&self) -> Height {
         self.chain.keys().next_back().copied().unwrap_or(100)
     }
 
-    /// Milliseconds gone by.
+    /// The elapsed simulated time, in milliseconds.
     pub fn now_ms(&self) -> u128 {
         self.now.as_millis()
     }
@@ -228,7 +230,7 @@ impl<E: Engine> Cluster<E> {
         self.events.insert((self.now + Duration::from_millis(delay_ms), self.count), event);
     }
 
-    fn happen(&mut self) -> bool {
+    fn process_event(&mut self) -> bool {
         let Some(((when, _), event)) = self.events.pop_first() else { return false };
         self.now = when;
         if self.weather.crash_once_in > 0 && self.choices.once_in(self.weather.crash_once_in) {
@@ -239,7 +241,7 @@ impl<E: Engine> Cluster<E> {
             Event::Arrives { from, to, bytes } => self.arrive(from, to, &bytes),
             Event::Fires { node, life, timer, set } => {
                 if self.nodes[node].life == life && self.nodes[node].timers.get(&timer) == Some(&set) {
-                    self.give(node, Input::Timeout(timer));
+                    self.deliver(node, Input::Timeout(timer));
                 }
             }
             Event::Drafted { node, life, turn, number } => {
@@ -248,9 +250,9 @@ impl<E: Engine> Cluster<E> {
                     self.answer(node, turn);
                 }
             }
-            Event::Judged { node, life, id } => {
+            Event::ValidationDone { node, life, id } => {
                 if self.nodes[node].life == life {
-                    self.give(node, Input::Validated(id, Verdict::Valid));
+                    self.deliver(node, Input::Validated(id, Verdict::Valid));
                 }
             }
             Event::Synced { node, life } => {
@@ -274,12 +276,12 @@ impl<E: Engine> Cluster<E> {
                 }
             }
             Event::Reported { node, suspicion } => self.change_view(node, &suspicion),
-            Event::ViewSealed { node } => self.give(node, Input::View(self.view)),
+            Event::ViewSealed { node } => self.deliver(node, Input::View(self.view)),
         }
         true
     }
 
-    /// Plays the root group.
+    /// Simulates the root group, which answers a valid suspicion with a new view.
     fn change_view(&mut self, node: usize, suspicion: &Suspicion) {
         self.nodes[node].is_reporting = false;
         let is_valid = suspicion.view == self.view.number && (suspicion.has_block || self.chain.is_empty());
@@ -298,11 +300,11 @@ impl<E: Engine> Cluster<E> {
         }
     }
 
-    /// A turn waits for work, unless it must be answered at once.
+    /// Answers a payload request if there is work or the request is urgent, and otherwise defers it.
     fn answer(&mut self, node: usize, turn: Turn) {
         if self.work || turn.at_once {
             let draft = Draft { time_ms: turn.parent_time_ms + 3, payload: Payload::default() };
-            self.give(node, Input::Payload(turn, draft));
+            self.deliver(node, Input::Payload(turn, draft));
         } else {
             self.nodes[node].turn = Some(turn);
         }
@@ -314,10 +316,10 @@ impl<E: Engine> Cluster<E> {
         let from = ValidatorIndex(u16::try_from(from).unwrap());
         let verified =
             E::verify(instance, committee, from, message).expect("what an honest member says verifies");
-        self.give(to, Input::Message(verified));
+        self.deliver(to, Input::Message(verified));
     }
 
-    fn give(&mut self, node: usize, input: Input<E>) {
+    fn deliver(&mut self, node: usize, input: Input<E>) {
         let now = Tick(self.now);
         if let Some(engine) = &mut self.nodes[node].engine {
             let (outputs, suspicion) = (engine.step(now, input), engine.suspicion());
@@ -327,12 +329,12 @@ impl<E: Engine> Cluster<E> {
                 let delay = self.choices.below(4 * self.weather.delay_ms);
                 self.at(delay, Event::Reported { node, suspicion });
             }
-            self.obey(node, outputs);
+            self.handle_outputs(node, outputs);
         }
     }
 
-    /// Writes at once to what the disk will have; everything else waits for it, first in, first out.
-    fn obey(&mut self, node: usize, mut outputs: Outputs<E>) {
+    /// Sends the `at_once` messages and starts writing the records. All other outputs wait for the fsync, in order.
+    fn handle_outputs(&mut self, node: usize, mut outputs: Outputs<E>) {
         std::mem::take(&mut outputs.at_once).iter().for_each(|(to, message)| self.send(node, *to, message));
         let records = std::mem::take(&mut outputs.persist);
         let host = &mut self.nodes[node];
@@ -351,7 +353,7 @@ impl<E: Engine> Cluster<E> {
         self.release(node);
     }
 
-    /// Some of the records reach the disk: a crash may fall between any two.
+    /// Makes a random prefix of the unsynced records durable, so that a crash can fall between any two.
     fn sync(&mut self, node: usize) {
         let host = &mut self.nodes[node];
         let some = 1 + self.choices.place(host.unsynced.len().max(1));
@@ -364,7 +366,7 @@ impl<E: Engine> Cluster<E> {
         }
         self.release(node);
         if let Some(seq) = self.nodes[node].disk.last().map(|(seq, _)| *seq) {
-            self.give(node, Input::Durable(seq));
+            self.deliver(node, Input::Durable(seq));
         }
     }
 
@@ -400,7 +402,7 @@ impl<E: Engine> Cluster<E> {
         }
         for block in outputs.validate {
             let delay = self.choices.below(5);
-            self.at(delay, Event::Judged { node, life, id: block.id() });
+            self.at(delay, Event::ValidationDone { node, life, id: block.id() });
         }
         outputs.decided.iter().for_each(|block| self.decided(node, &block.header));
         if let Some(height) = outputs.behind {
@@ -439,7 +441,7 @@ impl<E: Engine> Cluster<E> {
 
     fn decided(&mut self, node: usize, header: &Header) {
         let host = &mut self.nodes[node];
-        if header.height <= host.jumped {
+        if header.height <= host.fetched {
             assert_eq!(self.chain.get(&header.height), Some(header), "node {node} decides what was sealed");
             return;
         }
@@ -455,14 +457,14 @@ impl<E: Engine> Cluster<E> {
             assert_eq!(self.chain.get(&(header.height - 1)).map(Header::id), Some(header.parent), "a chain");
         }
         host.durable = host.durable.max(header.height.saturating_sub(self.choices.below(3)));
-        // A host lets no more than so many blocks go unsealed.
+        // Like a real host, limit the number of unsealed blocks.
         let is_far = header.height > host.stable.height + 8;
         if self.choices.once_in(4) || is_far {
             self.stabilise(node);
         }
     }
 
-    /// What a node has flushed is soon sealed.
+    /// Schedules the node's flushed blocks to become stable.
     fn stabilise(&mut self, node: usize) {
         let host = &self.nodes[node];
         if self.stabilises && host.durable > host.stable.height {
@@ -483,18 +485,19 @@ impl<E: Engine> Cluster<E> {
         let host = &mut self.nodes[node];
         host.last_decided = host.last_decided.max(header.height);
         host.durable = host.durable.max(header.height);
-        host.jumped = header.height;
+        host.fetched = header.height;
         self.make_stable(node, &header);
     }
 
-    /// Tells a member of every block up to `header` that it is stable now.
+    /// Reports each block up to `header` to a member as stable.
     fn make_stable(&mut self, node: usize, header: &Header) {
         let heights = self.nodes[node].stable.height + 1..=header.height;
         let headers: Vec<Header> = self.chain.range(heights).map(|(_, header)| header.clone()).collect();
         for header in headers {
             let sealed = sealed(&header, self.nodes.len(), self.subject.scheme);
-            (self.nodes[node].stable, self.nodes[node].stable_seal) = (header, Some(sealed.seal.clone()));
-            self.give(node, Input::Stable(sealed));
+            self.nodes[node].stable = header;
+            self.nodes[node].stable_seal = Some(sealed.seal.clone());
+            self.deliver(node, Input::Stable(sealed));
         }
     }
 
@@ -508,7 +511,8 @@ impl<E: Engine> Cluster<E> {
 
     fn start(&mut self, node: usize) {
         let host = &mut self.nodes[node];
-        (host.setup.durable, host.setup.stable) = (host.durable, host.stable.clone());
+        host.setup.durable = host.durable;
+        host.setup.stable = host.stable.clone();
         host.setup.stable_seal.clone_from(&host.stable_seal);
         let headers = self.chain.range(..=host.stable.height).rev().map(|(_, header)| header.proposer);
         host.setup.proposers = headers.take(host.setup.committee.size() * PROPOSERS_A_MEMBER).collect();
@@ -518,8 +522,8 @@ impl<E: Engine> Cluster<E> {
         let records = host.disk.iter().map(decode).collect();
         let (engine, outputs) = (self.subject.open)(host.setup.clone(), records);
         host.engine = Some(engine);
-        self.obey(node, outputs);
-        self.give(node, Input::Pending(self.work));
+        self.handle_outputs(node, outputs);
+        self.deliver(node, Input::Pending(self.work));
         self.announce_view(node);
         self.stabilise(node);
     }

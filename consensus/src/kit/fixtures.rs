@@ -7,12 +7,12 @@ use witan_types::{
     Seal, SealShare, SealedHeader, SecretKey, ValidatorIndex, sha256,
 };
 
-/// The first time-out of a view in every test.
+/// The tests' view timeout before any backoff.
 pub const BASE_TIMEOUT: Duration = Duration::from_millis(1000);
-/// The longest time-out of a view in every test.
+/// The tests' default cap on the view timeout.
 pub const MAX_TIMEOUT: Duration = Duration::from_millis(8000);
 
-/// A small generator of choices (splitmix64): the same seed makes the same run.
+/// A small pseudorandom generator (splitmix64). The same seed gives the same run.
 #[derive(Clone, Debug)]
 pub struct Choices(pub u64);
 
@@ -26,34 +26,34 @@ impl Choices {
         (mixed ^ (mixed >> 31)) % bound.max(1)
     }
 
-    /// True once in `times`.
+    /// True with probability 1 / `times`.
     pub fn once_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
 
-    /// A place below `length`.
+    /// A random index below `length`.
     pub fn place(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap()
     }
 }
 
-/// The key of a validator.
+/// The key of the validator with index `place`.
 pub fn key(place: usize, scheme: Scheme) -> SecretKey {
     SecretKey::from_seed([u8::try_from(place).unwrap() + 1; 32]).under(scheme)
 }
 
-/// A committee of `size`.
+/// A committee of `size` members.
 pub fn committee<E: Engine>(size: usize, scheme: Scheme) -> Committee {
     let keys = (0..size).map(|place| key(place, scheme).public()).collect();
     Committee::new(keys, E::FAULTS).under(scheme)
 }
 
-/// Where the tests' signatures count.
+/// The network, group and epoch of all tests.
 pub fn instance() -> Instance {
     Instance { chain: ChainId(sha256(&[b"a test"])), group: GroupId(3), epoch: Epoch(2) }
 }
 
-/// The base block: the last one of the epoch before, with a tag that must not be taken for a round of this one.
+/// The base block, which is the last of the previous epoch. Engines must not mistake its tag for a current round.
 pub fn base() -> Header {
     let Instance { chain, group, .. } = instance();
     Header {
@@ -87,7 +87,7 @@ pub fn setup<E: Engine>(place: usize, size: usize, scheme: Scheme, seed: u64) ->
     }
 }
 
-/// A header under the seal of all `size` members: engines may prove it to each other.
+/// Seals a header with valid signatures of all `size` members, since engines may send the seal to peers as proof.
 pub fn sealed(header: &Header, size: usize, scheme: Scheme) -> SealedHeader {
     let outcome = Outcome {
         chain: header.chain,

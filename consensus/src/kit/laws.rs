@@ -1,4 +1,4 @@
-//! The laws of progress. Each runs a [`Cluster`], which checks safety throughout.
+//! The liveness checks. Each runs a [`Cluster`], which checks safety throughout.
 
 use super::cluster::{Cluster, Weather};
 use super::fixtures::{BASE_TIMEOUT, MAX_TIMEOUT, committee};
@@ -7,20 +7,20 @@ use std::rc::Rc;
 use std::time::Duration;
 use witan_types::{FaultModel, Height, Scheme};
 
-/// The statements to which a message commits its author, as (question, answer). No member may give one question two answers,
-/// however often it restarts.
+/// Extracts the commitments in a message as (key, value) pairs, such as a term and the vote in it. A member must never
+/// send two values for one key, even across restarts.
 pub type Commitments<E> = fn(usize, To, &<E as Engine>::Message) -> Vec<(String, String)>;
 type Open<E> = dyn Fn(Setup, Vec<(Seq, <E as Engine>::Record)>) -> (E, Outputs<E>);
 
 /// An engine under test. Start from the default, and override what differs.
 pub struct Subject<E: Engine> {
-    /// Opens a member. A test may open a mutant here.
+    /// Opens a member's engine. A test may substitute a mutant.
     pub open: Rc<Open<E>>,
-    /// By default, messages commit to nothing.
+    /// Extracts a message's commitments. The default finds none.
     pub commitments: Commitments<E>,
-    /// By default, cheap stand-ins for signatures.
+    /// The signature scheme. The default is a cheap mock.
     pub scheme: Scheme,
-    /// The members' longest timeout.
+    /// The cap on the view timeout.
     pub max_timeout: Duration,
 }
 
@@ -55,7 +55,7 @@ impl<E: Engine> Subject<E> {
         self.progresses_without_the_faulty(size, seed);
     }
 
-    /// Members agree through this many events of loss, delay and crashes, and all progress once those end.
+    /// Checks safety during `events` events with loss, delay and crashes, and that all members progress afterwards.
     pub fn survives_faults(&self, size: usize, seed: u64, events: usize) {
         let mut cluster = Cluster::new(self, size, seed, Weather::FOUL);
         cluster.run(events);
@@ -84,8 +84,8 @@ impl<E: Engine> Subject<E> {
         cluster.gains(5, 120_000);
     }
 
-    /// Two halves without a quorum decide nothing for an hour, and progress soon after they meet again. The law does not apply
-    /// under [`FaultModel::Failover`], where one half continues.
+    /// Checks that a group split into halves without a quorum stalls for an hour, and resumes soon after the partition
+    /// heals. This does not apply under [`FaultModel::Failover`], where one half continues.
     pub fn recovers_from_an_hour_apart(&self, size: usize, seed: u64) {
         assert_ne!(E::FAULTS, FaultModel::Failover, "one half would continue");
         let mut cluster = Cluster::new(self, size, seed, Weather::FAIR);
@@ -105,7 +105,7 @@ impl<E: Engine> Subject<E> {
 }
 
 impl<E: Engine> Cluster<E> {
-    /// Runs until every running member has decided this many blocks more than any has now.
+    /// Runs until every running member has decided `blocks` blocks beyond the current highest height.
     pub fn gains(&mut self, blocks: Height, within_ms: u128) {
         let (goal, deadline) = (self.highest() + blocks, self.now_ms() + within_ms);
         while self.lowest() < goal {

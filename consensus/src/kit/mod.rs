@@ -1,4 +1,4 @@
-//! The test kit: the laws that every engine must obey, for engines of this crate or of any other.
+//! The test kit: the safety and liveness properties (*laws*) that every engine must satisfy, in any crate.
 //!
 //! ```
 //! use witan_consensus::kit::Subject;
@@ -8,7 +8,7 @@
 //! Subject::<Paxos>::default().obeys_the_laws(3, 7);
 //! ```
 //!
-//! [`Cluster`] checks safety at every step, and the methods of [`Subject`] add the laws of progress.
+//! [`Cluster`] checks safety at every step, and the methods of [`Subject`] check liveness.
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,

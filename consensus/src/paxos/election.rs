@@ -1,4 +1,4 @@
-//! The way to leadership: probing, prepare and promise, and handover.
+//! Leader election: probing (pre-vote), prepare and promise, and leadership transfer.
 
 use super::faults::PlantedFault;
 use super::message::{Message, Promise};
@@ -12,7 +12,8 @@ use std::sync::Arc;
 use witan_types::{Block, Height, ValidatorIndex};
 
 impl Paxos {
-    /// Asks whether a majority misses a leader. Without that, a member that cannot hear would preempt every leader.
+    /// Asks whether a majority lacks a leader, as in Raft's pre-vote. Otherwise a member that can send but not receive
+    /// would preempt every leader.
     pub(super) fn probe(&mut self) {
         self.role = Role::Probing(BTreeSet::new());
         self.log.out.send.push((To::All, Message::Probe(self.log.acceptor.chosen())));
@@ -47,7 +48,7 @@ impl Paxos {
         self.lead_if_promised();
     }
 
-    /// Repeats the requests that have no complete answer.
+    /// Retransmits `Prepare` to each member whose report is incomplete.
     pub(super) fn repeat_prepare(&mut self) {
         for member in self.others() {
             self.request_page(member);
@@ -84,7 +85,7 @@ impl Paxos {
         self.log.send(from, Message::Promise(Promise { ballot, above, accepted, has_more, chosen }));
     }
 
-    /// Whether this log reaches down to a candidate's height. Otherwise the candidate is told to fetch sealed blocks.
+    /// Whether the log is untruncated above the candidate's `height`. If not, tells it to fetch sealed blocks.
     fn can_report(&mut self, candidate: ValidatorIndex, height: Height) -> bool {
         let root = self.log.acceptor.root();
         let can_report =
@@ -127,10 +128,10 @@ impl Paxos {
     /// Asks the most advanced follower to take over, so that a planned stop costs no timeout.
     pub(super) fn hand_over(&mut self) {
         let Some(leader) = self.log.leader() else { return };
-        if let Some(heir) =
+        if let Some(successor) =
             leader.followers().max_by_key(|it| (self.pacemaker.hears(*it), leader.accepted(*it)))
         {
-            self.log.send(heir, Message::HandOver(self.log.acceptor.promised()));
+            self.log.send(successor, Message::HandOver(self.log.acceptor.promised()));
         }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use witan_types::codec::bounded;
 use witan_types::{Block, Height, ValidatorIndex, Wire};
 
-/// The highest valid round, which leaves room for every later one.
+/// The highest valid round. The limit keeps later increments from overflowing.
 const MAX_ROUND: u64 = 1 << 62;
 
 /// A message between members.
@@ -18,7 +18,7 @@ const MAX_ROUND: u64 = 1 << 62;
 pub enum Message {
     /// Phase two.
     Replication(replication::Message<Ballot>),
-    /// Asks whether the receiver misses a leader too. It carries the sender's chosen height, and promises nothing.
+    /// A pre-vote: asks whether the receiver also lacks a leader. It has the sender's chosen height, and binds nobody.
     Probe(Height),
     /// The positive answer to a probe, with the highest ballot that the sender knows.
     Support(Ballot),

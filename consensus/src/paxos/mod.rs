@@ -12,16 +12,17 @@
 //! acceptor    Promise    the blocks accepted at those heights with their ballots, in pages
 //! ```
 //!
-//! With the promises of a majority, the candidate recovers each height in turn by [`rules::select`], and proposes those blocks
-//! again under its own ballot. Phase two is [`crate::replication`].
+//! With the promises of a majority, the candidate recovers each height in turn by [`rules::select`], and proposes those
+//! blocks again under its own ballot. Phase two is [`crate::replication`].
 //!
 //! # Differences from the papers and from Raft
 //!
 //! - A value is a block that names its parent, so a chain has no holes to fill with no-ops. Recovery stops at the first
 //!   height at which no reported block extends the chain.
-//! - An acceptor drops blocks once they are sealed. It refuses a candidate that lacks them, which then fetches sealed blocks.
-//! - Unlike in Raft, a member with an outdated log can lead, because it learns the missing blocks in phase one. A recovered
-//!   block is chosen under the new ballot, so a new leader needs no block of its own to commit it.
+//! - An acceptor drops blocks once they are sealed. It refuses a candidate that lacks them, which then fetches sealed
+//!   blocks.
+//! - Unlike in Raft, a member with an outdated log can lead, because it learns the missing blocks in phase one. A
+//!   recovered block is chosen under the new ballot, so a new leader needs no block of its own to commit it.
 //!
 //! # Files
 //!
@@ -64,9 +65,9 @@ pub type Record = replication::Record<Ballot>;
 
 #[derive(Clone, Debug)]
 enum Role {
-    /// Accepts the proposals of a leader, if it has heard one under the promised ballot.
+    /// Follows the leader of the promised ballot, which is `None` until that leader is heard from.
     Following(Option<ValidatorIndex>),
-    /// Collects supporters.
+    /// Collects `Support` replies to a probe.
     Probing(BTreeSet<ValidatorIndex>),
     /// Runs phase one under the promised ballot.
     Preparing(Scout),

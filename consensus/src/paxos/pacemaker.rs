@@ -13,10 +13,10 @@ use witan_types::{ValidatorIndex, Wire};
 const BEATS: u32 = 4;
 /// A follower counts as reachable until it has missed this many heartbeats.
 const MAX_MISSED: u32 = 2 * BEATS;
-/// A member that knows the leader to be absent waits this fraction of the base timeout.
+/// The base timeout is divided by this when the leader is known to be absent.
 const SHORT_WAIT: u32 = 10;
 
-/// The engine's timers, each with the number of its setting.
+/// The engine's timers. Each has a serial number, by which stale timeouts are ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
     /// Starts probing, unless a leader was heard meanwhile.
@@ -33,11 +33,11 @@ impl Wire for Timer {
 pub(super) struct Pacemaker {
     pub(super) election: Countdown,
     heartbeat: Countdown,
-    /// The current wait for a leader.
+    /// The current election timeout.
     wait: Duration,
     /// The time of the last message from a leader.
     heard: Option<Tick>,
-    /// Whether the next wait is short, because the epoch is new or the leader has disconnected.
+    /// Whether the next election timeout is short, because the epoch is new or the leader has disconnected.
     is_leaderless: bool,
     /// The number of consecutive runs of phase one that timed out.
     pub(super) failures: u32,
@@ -51,21 +51,24 @@ impl Pacemaker {
         self.election.stop();
     }
 
-    /// Shortens the next wait.
+    /// Restarts the election timer with a short timeout.
     pub(super) fn on_no_leader(&mut self) {
         self.restart_wait();
-        (self.heard, self.is_leaderless) = (None, true);
+        self.heard = None;
+        self.is_leaderless = true;
     }
 
     pub(super) fn on_leader_heard(&mut self, now: Tick) {
-        (self.heard, self.failures) = (Some(now), 0);
+        self.heard = Some(now);
+        self.failures = 0;
         if self.is_leaderless {
             self.restart_wait();
         }
     }
 
     pub(super) fn on_leadership(&mut self, followers: impl Iterator<Item = ValidatorIndex>) {
-        (self.missed, self.failures) = (followers.map(|follower| (follower, 0)).collect(), 0);
+        self.missed = followers.map(|follower| (follower, 0)).collect();
+        self.failures = 0;
     }
 
     pub(super) fn on_answer(&mut self, follower: ValidatorIndex) {
@@ -77,14 +80,14 @@ impl Pacemaker {
         self.missed.get(&follower).is_some_and(|missed| *missed < MAX_MISSED)
     }
 
-    /// The size of the group that has missed fewer than `limit` heartbeats, with the leader.
+    /// The number of members that have missed fewer than `limit` heartbeats, including the leader.
     fn reached(&self, limit: u32) -> usize {
         self.missed.values().filter(|missed| **missed < limit).count() + 1
     }
 }
 
 impl Paxos {
-    /// Whether this member has reason to believe in a working leader, which may be itself.
+    /// Whether this member has recently heard from its leader or, if it leads, from a quorum.
     pub(super) fn hears_leader(&self) -> bool {
         let setup = &self.log.setup;
         let is_recent = |heard: Tick| self.now.0.saturating_sub(heard.0) < setup.base_timeout;
@@ -153,7 +156,7 @@ impl Paxos {
         }
     }
 
-    /// A leader that no majority answers steps down, so that members who hear it may elect another.
+    /// Sends heartbeats or repeats `Prepare`. A leader without a responsive majority steps down to allow an election.
     fn on_heartbeat_timer(&mut self) {
         self.repeat_prepare();
         self.pacemaker.missed.values_mut().for_each(|missed| *missed = missed.saturating_add(1));

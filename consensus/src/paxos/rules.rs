@@ -12,7 +12,7 @@ use witan_types::{Height, ValidatorIndex};
 pub struct Ballot {
     /// Counts from 1.
     pub round: u64,
-    /// The member that may use it.
+    /// The member that owns the ballot.
     pub leader: ValidatorIndex,
 }
 
@@ -28,8 +28,8 @@ pub fn may_promise(promised: Ballot, ballot: Ballot) -> bool {
     ballot >= promised
 }
 
-/// Whether an acceptor whose log starts above `root` can report all it accepted above `known`. A shorter report would hide
-/// chosen blocks.
+/// Whether an acceptor whose log starts above `root` can report all it accepted above `known`. A shorter report would
+/// hide chosen blocks.
 pub fn can_report(root: Height, known: Height) -> bool {
     root <= known
 }
@@ -37,8 +37,8 @@ pub fn can_report(root: Height, known: Height) -> bool {
 /// The block that a new leader must propose as the child of `parent`, given each reported proposal of that height as
 /// `(ballot, parent, block)` (Lamport, P2c; `pmax` in van Renesse and Altinbuken, section 2.4).
 ///
-/// It is the one with the highest ballot among the children of `parent`. No other block can have been chosen, because a chosen
-/// block's parent was chosen too. With `None`, the leader is free at this and every greater height.
+/// Selects the child of `parent` with the highest ballot. No other block can have been chosen, because a chosen block's
+/// parent was chosen too. With `None`, the leader may propose new blocks from this height on.
 pub fn select<Id: PartialEq, V>(parent: &Id, reported: impl Iterator<Item = (Ballot, Id, V)>) -> Option<V> {
     reported.filter(|(_, of, _)| of == parent).max_by_key(|(ballot, _, _)| *ballot).map(|(_, _, block)| block)
 }

@@ -14,7 +14,7 @@ const MAX_REPORTED: usize = 65_536;
 
 #[derive(Clone, Debug, Default)]
 struct Report {
-    /// Consecutive blocks above the scout's height.
+    /// Consecutive blocks above the height `Scout::above`.
     accepted: Vec<(Ballot, Arc<Block>)>,
     chosen: Option<Point>,
     is_complete: bool,
@@ -40,7 +40,7 @@ impl Scout {
         (!report.is_complete).then_some(self.above.saturating_add(report.accepted.len() as Height))
     }
 
-    /// Adds a page, and returns whether it was the awaited one.
+    /// Adds a page of a member's report if it is the next one expected, and returns whether it was added.
     pub(super) fn add(&mut self, from: ValidatorIndex, promise: Promise) -> bool {
         let is_next = self.next_page(from) == Some(promise.above);
         let report = self.reports.entry(from).or_default();
@@ -63,7 +63,7 @@ impl Scout {
         self.complete().filter_map(|report| report.chosen)
     }
 
-    /// The chain that the new leader must propose above its chosen block. `own` is its own report above that block.
+    /// The chain that the new leader must propose above `parent`, its last chosen block. `own` is its own report.
     pub(super) fn recover(&self, mut parent: Point, own: &[(Ballot, Arc<Block>)]) -> Vec<Arc<Block>> {
         let others = self.complete().filter(|_| !self.planted.is(PlantedFault::IgnoresReports));
         let mut by_height: BTreeMap<Height, Vec<&(Ballot, Arc<Block>)>> = BTreeMap::new();

@@ -1,14 +1,14 @@
 //! Failure detection between the primary and its backups.
 //!
-//! It counts heartbeat intervals instead of reading the clock, so a member that was itself paused suspects nobody when it
-//! resumes.
+//! It counts heartbeat intervals instead of reading the clock, so a member that was itself paused suspects nobody when
+//! it resumes.
 
 use std::collections::BTreeMap;
 use witan_types::ValidatorIndex;
 
 /// The number of heartbeats in a base timeout. A member is suspected once it has missed more.
 pub(super) const BEATS: u32 = 4;
-/// The limit for a member that has not been heard in this view, and may still be starting its engine.
+/// The limit on missed heartbeats for a member not yet heard from in this view, which may still be starting.
 const FIRST_BEATS: u32 = 3 * BEATS;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -19,7 +19,7 @@ struct Watch {
     is_suspected: bool,
 }
 
-/// The members that this one watches: its backups, or its primary.
+/// The failure detector's state for each monitored peer. A primary monitors its backups, and a backup the primary.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Detector(BTreeMap<ValidatorIndex, Watch>);
 
@@ -36,7 +36,7 @@ impl Detector {
         self.0.entry(member).and_modify(|watch| watch.is_disconnected = true);
     }
 
-    /// Counts an interval. If work waits, a disconnected member is suspected at once.
+    /// Counts a heartbeat interval. If work is pending, a disconnected member is suspected at once.
     pub(super) fn on_beat(&mut self, has_work: bool) {
         for watch in self.0.values_mut() {
             watch.missed = watch.missed.saturating_add(1);
@@ -45,7 +45,7 @@ impl Detector {
         }
     }
 
-    /// Whether a member has not been heard in this view, or since it disconnected or missed a heartbeat.
+    /// Whether any monitored peer is disconnected, has missed a heartbeat, or has been silent throughout this view.
     pub(super) fn has_doubts(&self) -> bool {
         self.0.values().any(|watch| !watch.was_heard || watch.is_disconnected || watch.missed > 1)
     }

@@ -1,23 +1,24 @@
 //! Primary-backup replication: a block is decided once every member of the current view has it on disk.
 //!
-//! `f + 1` members survive `f` crashes, and **no Byzantine fault**. That works without a majority because the root group, which
-//! has one, decides who has failed. [`rules`] names the sources.
+//! `f + 1` members survive `f` crashes, and **no Byzantine fault**. That works without a majority because the root
+//! group, which has one, decides who has failed. [`rules`] names the sources.
 //!
 //! # Views
 //!
-//! The normal case is [`crate::replication`], with the whole [`View`] as its quorum. A member that waits in vain reports a
-//! [`Suspicion`]: the primary of backups, and a backup of the primary. The root group answers the first report of a view with a
-//! view that lacks the suspects and has the reporter as its primary, and the host passes that in once it is sealed.
+//! The normal case is [`crate::replication`], with the whole [`View`] as its quorum. The primary reports unresponsive
+//! backups in a [`Suspicion`], and a backup reports an unresponsive primary. On the first report in a view, the root
+//! group creates a new view without the suspects and with the reporter as primary. The host passes that view to the
+//! engine once it is sealed.
 //!
-//! The new primary promises a ballot of the new view, and proposes its log again. From then on it refuses the old primary, which
-//! therefore can decide nothing. It cannot serve strict reads either, which poll all members of its view.
+//! The new primary promises a ballot of the new view, and proposes its log again. This fences the old primary, which
+//! can neither decide blocks nor serve strict reads, because both need all members of its view.
 //!
 //! Views only shrink. The root group adds members by a new epoch.
 //!
 //! # Lost data
 //!
-//! The host starts no engine on a log that it knows to be incomplete. As a second defence, a member that learns of a decided
-//! block which its log lacks *resigns*: it falls silent and reports nobody, so the others remove it.
+//! The host starts no engine on a log that it knows to be incomplete. As a second defence, a member that learns of a
+//! decided block which its log lacks *resigns*: it falls silent and reports nobody, so the others remove it.
 //!
 //! # Files
 //!
@@ -71,7 +72,7 @@ impl From<replication::Message<Ballot>> for Message {
     }
 }
 
-/// The heartbeat timer, with the number of its setting.
+/// The heartbeat timer. It has a serial number, by which stale timeouts are ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Timer(pub u64);
 
@@ -83,11 +84,11 @@ impl Wire for Timer {
 #[derive(Clone, Debug)]
 pub struct PrimaryBackup {
     log: Replication<PrimaryBackup, Ballot>,
-    /// The latest view that the host has passed in. The promised ballot may be of a later one.
+    /// The latest view that the host has passed in. The promised ballot may belong to a later view.
     view: View,
     detector: Detector,
     beat: Countdown,
-    /// The newest record at the last heartbeat.
+    /// The sequence number of the newest record at the last heartbeat.
     recorded_at_beat: Seq,
     has_resigned: bool,
     planted: Planted<PlantedFault>,
@@ -169,7 +170,7 @@ impl Engine for PrimaryBackup {
         }
     }
 
-    /// No timeout ends a view here. Only the root group does.
+    /// Always `None`: only the root group can end a view.
     fn view_timer(&self) -> Option<Timer> {
         None
     }
@@ -244,7 +245,7 @@ impl PrimaryBackup {
         let Message::Replication(message) = message else { return self.log.heartbeat_to(from) };
         match self.log.on_message(from, message) {
             Heard::Leader { lacks_chosen: true } | Heard::Outdated => self.resign(),
-            // Only this member has made ballots of its view, so it has forgotten one.
+            // Only this primary creates ballots in its view, so a higher ballot means that it has lost records.
             Heard::Preempted(ballot) if ballot.view == self.view.number && self.log.leader().is_some() => {
                 self.resign()
             }
@@ -268,7 +269,7 @@ impl PrimaryBackup {
 
     fn on_beat(&mut self) {
         let (recorded, durable) = self.log.acceptor.write_progress();
-        // Messages wait for this member's own disk, so silence says nothing about the others while that lags.
+        // Heartbeats wait for the local fsync, so peers are not blamed for silence while the disk lags.
         if std::mem::replace(&mut self.recorded_at_beat, recorded) <= durable {
             self.detector.on_beat(self.log.has_work());
         }
@@ -294,7 +295,7 @@ impl PrimaryBackup {
     }
 
     fn settle(&mut self) -> Outputs<PrimaryBackup> {
-        // A primary without blocks may have lost them, which only its backups can tell.
+        // A primary with an empty log may have lost its blocks, so it proposes only after all backups have replied.
         let is_confirmed =
             self.log.leader().is_some_and(|it| it.followers().all(|backup| it.accepted(backup).is_some()));
         self.log.settle(is_confirmed || self.has_block());

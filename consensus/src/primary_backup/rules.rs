@@ -1,13 +1,13 @@
-//! The safety predicates of primary-backup. [`View::after`] has the view service's rule, and [`crate::replication::rules`]
-//! those of replication.
+//! The safety predicates of primary-backup. [`View::after`] has the view service's rule, and
+//! [`crate::replication::rules`] those of replication.
 //!
-//! Sources: Lamport, Malkhi and Zhou, "Vertical Paxos and Primary-Backup Replication" (PODC 2009), and Lin, Yang, Zhang and
-//! Zhou, "PacificA: Replication in Log-Based Distributed Storage Systems" (MSR-TR-2008-25), section 2.
+//! Sources: Lamport, Malkhi and Zhou, "Vertical Paxos and Primary-Backup Replication" (PODC 2009), and Lin, Yang, Zhang
+//! and Zhou, "PacificA: Replication in Log-Based Distributed Storage Systems" (MSR-TR-2008-25), section 2.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::{ValidatorIndex, View};
 
-/// One run of a view's primary. A restarted primary may have sent blocks that it never wrote, so it takes a new attempt.
+/// A view and an attempt. A restarted primary uses a new attempt, because it may have sent blocks that it never wrote.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct Ballot {
     /// The view's number.
@@ -24,8 +24,8 @@ pub fn ballot_to_lead(view: &View, me: ValidatorIndex, promised: Ballot) -> Opti
     (view.primary == me && view.number >= promised.view).then_some(Ballot { view: view.number, attempt })
 }
 
-/// The number of members that must hold a block before it is decided: all of the view. Any one of them can therefore become
-/// the primary without asking the others.
+/// The number of members that must hold a block before it is decided: all of the view. Any one of them can therefore
+/// become the primary without asking the others.
 pub fn quorum(view: &View) -> usize {
     view.members.count()
 }

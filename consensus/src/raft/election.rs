@@ -1,4 +1,4 @@
-//! Elections: asking before campaigning, voting once a term, leaving on purpose.
+//! Pre-vote, voting and leadership transfer.
 
 use super::leading::Leading;
 use super::message::{Message, Reply, Request};
@@ -8,41 +8,41 @@ use crate::engine::To;
 use std::collections::BTreeSet;
 use witan_types::ValidatorIndex;
 
-/// Who granted what was asked.
+/// The members that have granted a vote or pre-vote.
 pub(super) type Votes = BTreeSet<ValidatorIndex>;
 
 impl Raft {
-    /// Whether a leader was heard within the base time-out (thesis, sections 6.2 and 9.6). A leader hears itself, unless it
-    /// has work and no quorum answers.
+    /// Whether a leader was heard from within the base timeout (thesis, sections 6.2 and 9.6). True on the leader
+    /// itself, unless it has work and no quorum responds.
     fn hears_leader(&self) -> bool {
         let recent =
             |heard: crate::engine::Tick| self.now.0.saturating_sub(heard.0) < self.setup.base_timeout;
         match &self.role {
             Role::Leader(leading) => {
-                self.is_quiet() || leading.hears_quorum(&self.setup, self.now, self.setup.base_timeout)
+                self.is_idle() || leading.hears_quorum(&self.setup, self.now, self.setup.base_timeout)
             }
             _ => self.leader.is_some() && self.heard.is_some_and(recent),
         }
     }
 
-    /// Nobody leads, as far as can be heard: asks who would vote for it (thesis, section 9.6). Nothing is promised yet.
-    pub(super) fn ask_for_votes(&mut self) {
-        if !self.rules.asks_first() {
+    /// Starts a pre-vote for the next term, which changes no persistent state (thesis, section 9.6).
+    pub(super) fn start_pre_vote(&mut self) {
+        if !self.rules.uses_pre_vote() {
             return self.campaign(false);
         }
         let own = Votes::from([self.setup.me]);
         let request = self.request(self.term().saturating_add(1), false);
         self.leader = None;
         self.role = Role::PreCandidate(own);
-        self.incoming.forget();
+        self.incoming.reset();
         self.out.send.push((To::All, Message::PreVote(request)));
         self.try_campaign();
     }
 
-    /// Asks one member for its vote without standing for election: if it leads, it says so, and looks for what is missing here.
+    /// Sends one member a pre-vote request without campaigning. A leader reacts by probing this member's log.
     pub(super) fn look_for_leader(&mut self, member: ValidatorIndex) {
         let request = self.request(self.term().saturating_add(1), false);
-        self.say(member, Message::PreVote(request));
+        self.send_to(member, Message::PreVote(request));
     }
 
     fn request(&self, term: Term, handed_over: bool) -> Request {
@@ -59,13 +59,13 @@ impl Raft {
         }
     }
 
-    /// Becomes a candidate in the next term. Its vote for itself counts once it is on disk (section 5.2).
+    /// Becomes a candidate in the next term. Its own vote counts only once it is durable (section 5.2).
     fn campaign(&mut self, handed_over: bool) {
         let term = self.term().saturating_add(1);
         self.role = Role::Candidate(Votes::new());
         self.leader = None;
-        if self.rules.candidate_forgets() {
-            self.incoming.forget(); // What the last leader sent must not replace a leader's own entries (figure 3).
+        if self.rules.candidate_resets_incoming() {
+            self.incoming.reset(); // Queued entries must not overwrite a new leader's log (figure 3).
         }
         self.record_ballot(Ballot { term, vote: Some(self.setup.me) });
         let request = self.request(term, handed_over);
@@ -73,7 +73,7 @@ impl Raft {
         self.count_own_vote();
     }
 
-    /// A candidate's vote for itself, once its ballot is on disk.
+    /// Counts the candidate's own vote, if that is durable.
     pub(super) fn count_own_vote(&mut self) {
         let is_durable = self.recorded.seq.is_none_or(|seq| seq <= self.durable);
         let me = self.setup.me;
@@ -85,14 +85,14 @@ impl Raft {
         }
     }
 
-    /// Leads with the votes of a quorum, its own among them, which is on disk: having forgotten that, it could lead the term twice.
+    /// Becomes leader once a quorum has voted. Its own vote must be durable, or a crash could let it lead a term twice.
     fn try_lead(&mut self) {
         let me = &self.setup.me;
         if matches!(&self.role, Role::Candidate(votes) if self.is_quorum(votes) && votes.contains(me)) {
             self.role = Role::Leader(Leading::new(&self.setup, self.log.last().height, self.now));
             self.leader = Some(self.setup.me);
             self.failures = 0;
-            self.say_present();
+            self.send_heartbeats();
         }
     }
 
@@ -101,9 +101,9 @@ impl Raft {
         let granted =
             self.rules.would_vote(self.recorded.ballot, self.log.end(), hears, request.term, request.end);
         let term = if granted { request.term } else { self.term() };
-        self.say(from, Message::PreVoteReply(Reply { term, granted }));
-        // Whoever asks has not heard the leader: it says that it is there, and what is committed.
-        self.search(from);
+        self.send_to(from, Message::PreVoteReply(Reply { term, granted }));
+        // The sender has lost contact with the leader. If this member leads, it sends a heartbeat.
+        self.probe_follower(from);
     }
 
     pub(super) fn on_pre_vote_reply(&mut self, from: ValidatorIndex, reply: Reply) {
@@ -122,7 +122,7 @@ impl Raft {
     pub(super) fn on_request_vote(&mut self, from: ValidatorIndex, request: Request) {
         let disturbs = request.term > self.term() && self.hears_leader() && !request.handed_over;
         if disturbs && self.rules.keeps_leader() {
-            return; // A member that the leader does not reach must not end its term (thesis, section 6.2).
+            return; // A member that is cut off from a live leader must not depose it (thesis, section 6.2).
         }
         self.enter_term(request.term);
         let Request { term, end, .. } = request;
@@ -133,7 +133,7 @@ impl Raft {
         if granted {
             self.heard = Some(self.now);
         }
-        self.say(from, Message::VoteReply(Reply { term: self.term(), granted }));
+        self.send_to(from, Message::VoteReply(Reply { term: self.term(), granted }));
     }
 
     pub(super) fn on_vote_reply(&mut self, from: ValidatorIndex, reply: Reply) {
@@ -147,12 +147,12 @@ impl Raft {
         }
     }
 
-    /// This node is about to stop: whoever holds most of the log campaigns at once (thesis, section 3.10).
+    /// Transfers leadership to the most up-to-date follower before a shutdown (thesis, section 3.10).
     pub(super) fn hand_over(&mut self) {
         if let Role::Leader(leading) = &self.role
-            && let Some(heir) = leading.furthest()
+            && let Some(successor) = leading.most_up_to_date()
         {
-            self.say(heir, Message::HandOver(self.term()));
+            self.send_to(successor, Message::HandOver(self.term()));
         }
     }
 

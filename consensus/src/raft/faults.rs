@@ -1,46 +1,45 @@
-//! The rules as the engine asks them, and the mistakes that tests plant in them to prove that they would be found.
+//! Mutants of Raft's rules, which prove that the tests detect such bugs.
 
 use super::rules::{self, Ballot, End, Term};
 use crate::planted::Planted;
 use witan_types::{Height, ValidatorIndex};
 
-/// A mistake planted at construction, by tests alone: each breaks agreement or progress, and a test that lets it live is
-/// too weak.
+/// A deliberate bug that only tests can enable. Each breaks safety or liveness, and must be caught.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// An entry of an earlier term is called committed by counting who holds it (figure 8).
+    /// A leader commits an entry of an earlier term by counting replicas (figure 8).
     CommitOlderTerm,
     /// A member votes twice in a term.
     VoteTwice,
-    /// A ballot leaves without being on disk: after a crash the member votes again in the term.
+    /// The term and vote are not persisted, so a member can vote again in the same term after a crash.
     BallotWithoutRecord,
     /// An entry is acknowledged without being on disk.
     EntryWithoutRecord,
-    /// A follower takes for committed what the leader has committed, whatever stands there in its own log.
+    /// A follower adopts the leader's commit height even where its own log is not known to match.
     CommitUnmatched,
-    /// An answer given in an earlier term counts in this one.
+    /// A reply from an earlier term counts in the current term.
     OldAnswerCounts,
-    /// A candidate is voted for whatever its log holds.
+    /// A member votes for a candidate whose log is out of date.
     OutdatedCandidate,
-    /// A refused vote counts as given.
+    /// A refused vote counts as granted.
     RefusalCounts,
-    /// Entries are taken without the one before them.
+    /// A follower appends entries without checking that the preceding entry matches.
     AppendWithoutMatch,
-    /// A leader goes on taking in what the last one sent.
+    /// A new leader still appends queued entries from the previous leader.
     LeaderTakesIn,
-    /// A member that hears no leader campaigns in the next term without asking who would vote for it.
+    /// A member campaigns without a pre-vote.
     PreVoteSkipped,
-    /// A member votes for whoever has a higher term, although it hears a leader.
+    /// A member votes in a higher term although it has recently heard from a leader.
     LeaderDisowned,
-    /// A leader goes on although no quorum answers it.
+    /// A leader does not step down when no quorum responds.
     QuorumUnchecked,
-    /// A committed entry is handed out again with the next one.
+    /// A committed entry is output a second time, together with the next entry.
     DecidedAgain,
     /// A follower commits what it appends, as if the leader's copy were durable.
     CommitOnAppend,
 }
 
-/// [`rules`], unless a fault is planted.
+/// The engine's access to [`rules`], with the enabled mutant applied.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SafetyRules(pub(super) Planted<PlantedFault>);
 
@@ -80,12 +79,12 @@ impl SafetyRules {
         self.0.is(PlantedFault::CommitOlderTerm) || rules::may_commit(entry_term, term)
     }
 
-    /// How far a follower's log is the leader's, of a log that ends at `last`.
+    /// The height up to which a follower's log, which ends at `last`, is known to match the leader's.
     pub(super) fn agreed(&self, verified: Height, last: Height) -> Height {
         if self.0.is(PlantedFault::CommitUnmatched) { last } else { verified.min(last) }
     }
 
-    /// The commit height of a follower whose log is the leader's up to `agreed`.
+    /// The commit height of a follower whose log matches the leader's up to `agreed`.
     pub(super) fn followed_commit(&self, leader_commit: Height, agreed: Height) -> Height {
         if self.0.is(PlantedFault::CommitOnAppend) { agreed } else { leader_commit.min(agreed) }
     }
@@ -106,11 +105,11 @@ impl SafetyRules {
         is_known || self.0.is(PlantedFault::AppendWithoutMatch)
     }
 
-    pub(super) fn candidate_forgets(&self) -> bool {
+    pub(super) fn candidate_resets_incoming(&self) -> bool {
         !self.0.is(PlantedFault::LeaderTakesIn)
     }
 
-    pub(super) fn asks_first(&self) -> bool {
+    pub(super) fn uses_pre_vote(&self) -> bool {
         !self.0.is(PlantedFault::PreVoteSkipped)
     }
 
@@ -122,7 +121,7 @@ impl SafetyRules {
         !self.0.is(PlantedFault::QuorumUnchecked)
     }
 
-    /// The first height to hand out, of a log handed out up to `emitted` and committed up to `commit`.
+    /// The next height to output as decided, given that blocks up to `emitted` have been output.
     pub(super) fn first_undecided(&self, emitted: Height, commit: Height) -> Height {
         if self.0.is(PlantedFault::DecidedAgain) && commit > emitted {
             emitted

@@ -1,4 +1,4 @@
-//! The follower: the leader's entries in order, each once the ledger has approved it.
+//! The follower's side of replication: it appends the leader's entries in order, once the host has validated them.
 
 use super::Raft;
 use super::message::{Append, AppendResult, Appended, Message, Point};
@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Height, ValidatorIndex};
 
-/// The most entries that wait to be approved. What comes on top is sent again.
+/// The maximum number of entries that await validation. Further entries are dropped, and the leader retransmits them.
 const MAX_WAITING: usize = 256;
 
-/// An entry that waits to be approved.
+/// An entry that awaits validation.
 #[derive(Clone, Debug)]
 struct Waiting {
     id: BlockId,
@@ -25,34 +25,33 @@ impl Waiting {
     }
 }
 
-/// What the leader sent that is not in the log yet, and how far the log is known to be the leader's.
+/// A follower's replication state under the current leader.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Incoming {
-    /// Right above the log, without gaps.
+    /// Received entries that directly extend the log, without gaps.
     waiting: VecDeque<Waiting>,
-    /// Up to this height, log and waiting entries equal the leader's log.
+    /// The log and the waiting entries match the leader's log up to this height.
     verified: Height,
-    /// What the leader knows to be committed.
     leader_commit: Height,
     /// Whether an answer is due to the leader.
     answer_due: bool,
-    /// The height in the answer to the leader's previous append, if that was answered.
+    /// The height acknowledged in reply to the leader's previous append, or `None` if no reply was sent.
     answered: Option<Height>,
 }
 
 impl Incoming {
-    /// Another leader, or none: what the last one sent no longer counts.
-    pub(super) fn forget(&mut self) {
+    /// Discards the state when the leader changes or is lost.
+    pub(super) fn reset(&mut self) {
         *self = Incoming::default();
     }
 
-    pub(super) fn judged(&mut self, id: BlockId, verdict: Verdict) {
+    pub(super) fn on_verdict(&mut self, id: BlockId, verdict: Verdict) {
         if let Some(waiting) = self.waiting.iter_mut().find(|waiting| waiting.id == id) {
             waiting.verdict = Some(verdict);
         }
     }
 
-    /// Whether entries wait.
+    /// Whether any entries await validation.
     pub(super) fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -74,17 +73,18 @@ impl Raft {
     pub(super) fn on_append(&mut self, from: ValidatorIndex, append: Append) {
         if append.term < self.term() {
             let result = AppendResult::Conflict(self.log.end());
-            return self.say(from, Message::Appended(Appended { term: self.term(), result }));
+            return self.send_to(from, Message::Appended(Appended { term: self.term(), result }));
         }
         self.enter_term(append.term);
         if self.leader == Some(self.setup.me) {
-            return; // Two leaders in a term: never among members that don't lie.
+            return; // Two leaders in one term are impossible without Byzantine faults.
         }
-        self.follow(Some(from));
-        (self.heard, self.failures) = (Some(self.now), 0);
+        self.become_follower(Some(from));
+        self.heard = Some(self.now);
+        self.failures = 0;
         let root = self.log.root();
         let Append { prev, entries, commit, .. } = append;
-        // Below the root all is committed here; a leader's entries that reach it must go through it.
+        // Everything up to the log's root is committed, so an append that starts lower only has to match the root.
         let at_root = entries.iter().find(|block| block.header.height == root.height);
         let is_known = match prev.height < root.height {
             true => at_root.is_none_or(|block| block.id() == root.id),
@@ -93,7 +93,7 @@ impl Raft {
         if !self.rules.matches(is_known) {
             return self.answer_conflict(from, prev.height);
         }
-        // The answer to a commit notice would repeat the last one. That may have been lost, so the next append gets one.
+        // Skip a duplicate acknowledgement of a commit notice, but only once, in case the original was lost.
         let is_notice = entries.is_empty() && commit > self.incoming.leader_commit;
         let is_answered = self.incoming.answered.take().is_some_and(|height| height >= prev.height);
         let last = entries.last().map_or(prev.height, |block| block.header.height);
@@ -104,22 +104,22 @@ impl Raft {
         let held = self.incoming.waiting.back().map_or(self.log.last().height, |top| top.point().height);
         self.incoming.verified = self.incoming.verified.max(last.min(held));
         self.incoming.leader_commit = self.incoming.leader_commit.max(commit);
-        // Entries that await validation are answered when they enter the log.
+        // Entries that await validation are acknowledged when they enter the log.
         let is_answered_later = has_entries && self.incoming.is_waiting();
         self.incoming.answer_due = !(is_answered_later || (is_notice && is_answered));
     }
 
-    /// Tells the leader where logs may agree: at the first entry of the term that stands where they differ, or at the last
-    /// of all (section 5.3).
+    /// Rejects an append, with a hint for the leader's backtracking: the first entry of the conflicting term, or else
+    /// the end of the log (section 5.3).
     fn answer_conflict(&mut self, from: ValidatorIndex, height: Height) {
         self.incoming.cut(height);
         let first = self.log.first_of_term(height).filter(|_| height > self.log.root().height);
         let hint = first.unwrap_or_else(|| self.log.end());
         let result = AppendResult::Conflict(hint);
-        self.say(from, Message::Appended(Appended { term: self.term(), result }));
+        self.send_to(from, Message::Appended(Appended { term: self.term(), result }));
     }
 
-    /// Takes one of the leader's entries, unless it is here. Another at its height goes, and all above (section 5.3).
+    /// Queues an entry unless it is a duplicate. Deletes a conflicting entry and all that follow it (section 5.3).
     fn receive(&mut self, block: Arc<Block>) {
         let (height, id) = (block.header.height, block.id());
         match self.known(height) {
@@ -137,9 +137,9 @@ impl Raft {
         }
     }
 
-    /// Moves entries into the log, in order: what is committed at once, the rest when the ledger has approved it. Then
-    /// the leader is answered, once all of it is on disk.
-    pub(super) fn take_in(&mut self) {
+    /// Appends waiting entries in order: committed ones at once, and others after validation. Then advances the commit
+    /// height and queues the acknowledgement, which the host sends once the entries are durable.
+    pub(super) fn append_waiting(&mut self) {
         for waiting in &mut self.incoming.waiting {
             let is_committed = waiting.block.header.height <= self.incoming.leader_commit;
             if !is_committed && !std::mem::replace(&mut waiting.asked, true) {
@@ -169,7 +169,7 @@ impl Raft {
         {
             let result = AppendResult::Matched(agreed);
             self.incoming.answered = Some(agreed);
-            self.say(leader, Message::Appended(Appended { term: self.term(), result }));
+            self.send_to(leader, Message::Appended(Appended { term: self.term(), result }));
         }
         self.incoming.answer_due = false;
     }

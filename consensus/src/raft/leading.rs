@@ -1,4 +1,4 @@
-//! The leader: what each follower holds, what is sent to it, what is committed.
+//! The leader's side of replication: follower progress, appends, heartbeats and the commit rule.
 
 use super::message::{Append, AppendResult, Appended, Message};
 use super::rules;
@@ -8,34 +8,34 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use witan_types::{Height, ValidatorIndex};
 
-/// How many blocks a leader has under way above the committed ones.
+/// The limit on a leader's uncommitted blocks. The first block of a term is exempt.
 pub const IN_FLIGHT: Height = 4;
-/// How many appends with entries may be unanswered by a follower.
+/// The maximum number of unacknowledged non-empty appends per follower.
 pub const MAX_APPENDS: usize = 8;
 
-/// What is known of a follower's log.
+/// The leader's replication state for one follower.
 #[derive(Clone, Debug)]
 struct Progress {
-    /// It holds the leader's log on disk up to here.
+    /// The height up to which the follower has durably replicated the log (`matchIndex`).
     matched: Height,
-    /// The next entry to send.
+    /// The height of the next entry to send (`nextIndex`).
     next: Height,
-    /// Whether its log is known to agree below `next`, so that entries can follow each other without waiting.
-    agrees: bool,
-    /// The last heights of appends that are unanswered, oldest first.
+    /// Whether the point where the logs match has been found, so that appends can be pipelined. False while probing.
+    is_replicating: bool,
+    /// The last height of each unacknowledged append, oldest first.
     unanswered: VecDeque<Height>,
-    /// The commit height it was last told.
-    told_commit: Height,
-    /// It was found to lack what is gone here: no answer to an earlier question starts another search, the next heartbeat does.
-    is_gone: bool,
-    /// When it last answered.
+    /// The commit height last sent to the follower.
+    sent_commit: Height,
+    /// Whether the follower needs truncated entries. If so, only the next heartbeat resumes probing, not a late reply.
+    needs_truncated: bool,
+    /// The time of the follower's last reply.
     heard: Tick,
-    /// What it matched at the last heartbeat, and for how many it has not moved although appends are unanswered.
-    at_beat: Height,
+    /// `matched` at the last heartbeat. `stuck_beats` counts the heartbeats without progress on unacknowledged appends.
+    matched_at_beat: Height,
     stuck_beats: u32,
 }
 
-/// What a leader knows.
+/// The leader's volatile state.
 #[derive(Clone, Debug)]
 pub(super) struct Leading {
     followers: BTreeMap<ValidatorIndex, Progress>,
@@ -50,12 +50,12 @@ impl Leading {
             let start = Progress {
                 matched: 0,
                 next,
-                agrees: false,
+                is_replicating: false,
                 unanswered: VecDeque::new(),
-                told_commit: 0,
-                is_gone: false,
+                sent_commit: 0,
+                needs_truncated: false,
                 heard: now,
-                at_beat: 0,
+                matched_at_beat: 0,
                 stuck_beats: 0,
             };
             (member, start)
@@ -63,25 +63,25 @@ impl Leading {
         Leading { followers: others.map(progress).collect() }
     }
 
-    /// Whether a quorum, itself included, answered within `span`.
+    /// Whether a quorum, counting the leader, has responded within `span`.
     pub(super) fn hears_quorum(&self, setup: &Setup, now: Tick, span: Duration) -> bool {
         let recent = |progress: &&Progress| now.0.saturating_sub(progress.heard.0) < span;
         self.followers.values().filter(recent).count().saturating_add(1) >= setup.committee.quorum()
     }
 
-    /// Whether somebody who answered within `span` does not hold the log up to `last`.
-    pub(super) fn is_followed_late(&self, last: Height, now: Tick, span: Duration) -> bool {
+    /// Whether a follower that has responded within `span` has yet to acknowledge height `last`.
+    pub(super) fn has_lagging_follower(&self, last: Height, now: Tick, span: Duration) -> bool {
         let recent = |progress: &Progress| now.0.saturating_sub(progress.heard.0) < span;
         self.followers.values().any(|progress| progress.matched < last && recent(progress))
     }
 
-    /// Counts as if everyone had answered now: after a quiet time nobody could have.
-    pub(super) fn forgive_silence(&mut self, now: Tick) {
+    /// Treats all followers as just heard from, because they had nothing to respond to while the group was idle.
+    pub(super) fn reset_contact_times(&mut self, now: Tick) {
         self.followers.values_mut().for_each(|progress| progress.heard = now);
     }
 
-    /// The follower that holds most of the log, heard last among those.
-    pub(super) fn furthest(&self) -> Option<ValidatorIndex> {
+    /// The follower with the highest matched height. The most recent reply breaks ties.
+    pub(super) fn most_up_to_date(&self) -> Option<ValidatorIndex> {
         let of =
             |(member, progress): (&ValidatorIndex, &Progress)| (progress.matched, progress.heard, *member);
         self.followers.iter().map(of).max().map(|(_, _, member)| member)
@@ -89,93 +89,96 @@ impl Leading {
 }
 
 impl Raft {
-    /// Says to everyone that it leads, and what is committed.
-    pub(super) fn say_present(&mut self) {
+    pub(super) fn send_heartbeats(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
         let members: Vec<ValidatorIndex> = leading.followers.keys().copied().collect();
-        members.into_iter().for_each(|member| self.search(member));
+        members.into_iter().for_each(|member| self.probe_follower(member));
     }
 
-    /// Says to a member that it leads, and looks anew for what it lacks.
-    pub(super) fn search(&mut self, member: ValidatorIndex) {
+    /// Sends a follower a heartbeat, and resumes probing its log if that was paused. Does nothing unless leading.
+    pub(super) fn probe_follower(&mut self, member: ValidatorIndex) {
         if let Role::Leader(leading) = &mut self.role
             && let Some(progress) = leading.followers.get_mut(&member)
         {
-            progress.is_gone = false;
-            self.say_present_to(member);
+            progress.needs_truncated = false;
+            self.send_heartbeat(member);
         }
     }
 
-    /// An append without entries: it says that the leader is there and what is committed. It stands on what the follower is
-    /// known to hold, for entries sent before may arrive after it; and while that is not known, it finds out.
-    pub(super) fn say_present_to(&mut self, member: ValidatorIndex) {
+    /// Sends an empty append with the commit height. While replicating, `prev` is the follower's matched entry, because
+    /// the heartbeat may overtake entries in flight. While probing, `prev` is the entry before `next`.
+    pub(super) fn send_heartbeat(&mut self, member: ValidatorIndex) {
         let term = self.term();
         let Role::Leader(leading) = &mut self.role else { return };
         let Some(progress) = leading.followers.get_mut(&member) else { return };
-        let below = match progress.agrees {
+        let below = match progress.is_replicating {
             true => Some(progress.matched.max(self.log.root().height)),
             false => progress.next.checked_sub(1),
         };
         let Some(prev) = below.and_then(|below| self.log.at(below)) else {
-            // Once sealed blocks have filled the gap, its log may reach ours.
-            (progress.agrees, progress.is_gone) = (false, true);
+            // The entry is truncated. Later probes start from the end, since sealed blocks may fill the gap.
+            progress.is_replicating = false;
+            progress.needs_truncated = true;
             progress.next = self.log.last().height.saturating_add(1);
-            return self.say_gone(member);
+            return self.send_gone(member);
         };
-        progress.told_commit = self.commit;
+        progress.sent_commit = self.commit;
         let append = Append { term, prev, entries: Vec::new(), commit: self.commit };
-        self.append_to(member, append);
+        self.send_append(member, append);
     }
 
-    /// What the follower lacks is no longer in the log: sealed blocks fill the gap.
-    fn say_gone(&mut self, member: ValidatorIndex) {
-        if self.told_gone.is_due(member, self.now, self.setup.base_timeout / 2) {
-            self.say(member, Message::Gone(self.log.root().height));
+    /// Tells a follower to fetch sealed blocks, because the entries that it needs are truncated.
+    fn send_gone(&mut self, member: ValidatorIndex) {
+        if self.gone_limit.is_due(member, self.now, self.setup.base_timeout / 2) {
+            self.send_to(member, Message::Gone(self.log.root().height));
         }
     }
 
-    /// Sends each follower what it lacks, as far as it may be ahead of its answers, and news of commits.
+    /// Sends each follower its missing entries, within the [`MAX_APPENDS`] window, and any new commit height.
     pub(super) fn replicate(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
         let members: Vec<ValidatorIndex> = leading.followers.keys().copied().collect();
         for member in members {
             while self.send_entries(member) {}
             let Role::Leader(leading) = &self.role else { return };
-            let lags =
-                leading.followers.get(&member).is_some_and(|it| it.agrees && it.told_commit < self.commit);
+            let lags = leading
+                .followers
+                .get(&member)
+                .is_some_and(|it| it.is_replicating && it.sent_commit < self.commit);
             if lags {
-                self.say_present_to(member);
+                self.send_heartbeat(member);
             }
         }
     }
 
-    /// Sends a follower the next entries, if it may have more now.
+    /// Sends a follower the next batch of entries if its window allows, and returns whether a batch was sent.
     fn send_entries(&mut self, member: ValidatorIndex) -> bool {
         let (term, commit) = (self.term(), self.commit);
         let Role::Leader(leading) = &mut self.role else { return false };
         let Some(progress) = leading.followers.get_mut(&member) else { return false };
-        if !progress.agrees || progress.unanswered.len() >= MAX_APPENDS {
+        if !progress.is_replicating || progress.unanswered.len() >= MAX_APPENDS {
             return false;
         }
         let Some(prev) = progress.next.checked_sub(1).and_then(|below| self.log.at(below)) else {
-            progress.agrees = false;
+            progress.is_replicating = false;
             return false;
         };
         let entries = self.log.chain.page(progress.next);
         let Some(last) = entries.last().map(|block| block.header.height) else { return false };
         progress.next = last.saturating_add(1);
         progress.unanswered.push_back(last);
-        progress.told_commit = commit;
-        self.append_to(member, Append { term, prev, entries, commit });
+        progress.sent_commit = commit;
+        self.send_append(member, Append { term, prev, entries, commit });
         true
     }
 
-    /// What a leader appends goes to its own disk meanwhile (thesis, section 10.2.1): that it leads rests on a ballot that is there, and
-    /// it counts its own entries no sooner than they are. One whose disk hangs falls silent, so that another one leads.
-    fn append_to(&mut self, member: ValidatorIndex, append: Append) {
+    /// Sends an append in parallel with the leader's own disk write (thesis, section 10.2.1). This is safe because its
+    /// vote is durable, and it counts only its durable entries. Once [`IN_FLIGHT`] entries are unsynced, appends wait
+    /// for the fsync, so a leader with a stalled disk falls silent and is replaced.
+    fn send_append(&mut self, member: ValidatorIndex, append: Append) {
         let written = self.log.chain.durable_up_to(self.durable);
-        let is_written_soon = self.log.last().height.saturating_sub(written) < IN_FLIGHT;
-        let out = if is_written_soon { &mut self.out.at_once } else { &mut self.out.send };
+        let disk_keeps_up = self.log.last().height.saturating_sub(written) < IN_FLIGHT;
+        let out = if disk_keeps_up { &mut self.out.at_once } else { &mut self.out.send };
         out.push((To::One(member), Message::Append(append)));
     }
 
@@ -193,15 +196,15 @@ impl Raft {
                 let height = height.min(self.log.last().height);
                 progress.matched = progress.matched.max(height);
                 while progress.unanswered.pop_front_if(|last| *last <= height).is_some() {}
-                if !progress.agrees {
-                    progress.agrees = true;
+                if !progress.is_replicating {
+                    progress.is_replicating = true;
                     progress.unanswered.clear();
                     progress.next = progress.matched.saturating_add(1);
                 }
             }
             AppendResult::Conflict(hint) => {
-                // Whoever refuses the entry below `next` names one further down, or another one there. All else answers an
-                // earlier question: the search has gone on since.
+                // A rejection of the entry before `next` hints at a lower height, or at another term at that height.
+                // Any other hint is a stale reply to an earlier probe.
                 let asked = progress.next.saturating_sub(1);
                 let is_own = self.log.at(asked).is_some_and(|own| own.end() == hint);
                 if hint.height > asked || is_own {
@@ -210,21 +213,21 @@ impl Raft {
                 let agreed = self.log.last_up_to(hint).saturating_add(1);
                 let next =
                     agreed.min(progress.next.saturating_sub(1)).max(progress.matched.saturating_add(1));
-                // Each question goes at least one entry further down, so this ends: a late answer, or a follower that lost
-                // what it held, is asked again with the next heartbeat.
-                let goes_down = next < progress.next && !progress.is_gone;
-                progress.agrees = false;
+                // Probe again at once only if `next` decreases, so that probing terminates. After a late reply, or if
+                // the follower has lost acknowledged entries, the next heartbeat retries.
+                let goes_down = next < progress.next && !progress.needs_truncated;
+                progress.is_replicating = false;
                 progress.unanswered.clear();
                 if goes_down {
                     progress.next = next;
-                    self.say_present_to(from);
+                    self.send_heartbeat(from);
                 }
             }
         }
     }
 
-    /// Calls committed what a quorum holds on disk, if it is of this term (section 5.4.2). A leader counts itself like
-    /// anyone else: by what is on its disk.
+    /// Commits the highest entry that is durable on a quorum, if it is from the current term (section 5.4.2). The
+    /// leader's own copy also counts only once it is durable.
     pub(super) fn advance_commit(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
         let own = self.log.chain.durable_up_to(self.durable);
@@ -237,32 +240,33 @@ impl Raft {
         }
     }
 
-    /// A leader without a quorum that answers steps down, so that whoever can reach one may lead (thesis, section 6.2).
+    /// Steps down if no quorum responds, so that a better connected member can lead (thesis, section 6.2).
     pub(super) fn check_quorum(&mut self) {
-        let span = self.silence();
+        let span = self.contact_timeout();
         let Role::Leader(leading) = &self.role else { return };
         if !leading.hears_quorum(&self.setup, self.now, span) && self.rules.checks_quorum() {
-            self.follow(None);
+            self.become_follower(None);
         }
     }
 
-    /// An append may be lost, and those behind it are useless then: a follower that has not moved for two heartbeats although
-    /// appends are unanswered is asked again what it holds.
-    pub(super) fn ask_the_stuck(&mut self) {
+    /// Returns a follower to probing after two heartbeats without progress on unacknowledged appends. An append may
+    /// have been lost, which makes all later appends useless.
+    pub(super) fn reset_stalled_followers(&mut self) {
         let Role::Leader(leading) = &mut self.role else { return };
         for progress in leading.followers.values_mut() {
-            let stands = progress.matched == progress.at_beat && !progress.unanswered.is_empty();
-            progress.at_beat = progress.matched;
-            progress.stuck_beats = if stands { progress.stuck_beats.saturating_add(1) } else { 0 };
+            let is_stalled = progress.matched == progress.matched_at_beat && !progress.unanswered.is_empty();
+            progress.matched_at_beat = progress.matched;
+            progress.stuck_beats = if is_stalled { progress.stuck_beats.saturating_add(1) } else { 0 };
             if progress.stuck_beats >= 2 {
-                (progress.agrees, progress.stuck_beats) = (false, 0);
+                progress.is_replicating = false;
+                progress.stuck_beats = 0;
                 progress.next = progress.matched.saturating_add(1);
                 progress.unanswered.clear();
             }
         }
     }
 
-    /// The leader asks for a payload for each height, a few ahead of what is committed.
+    /// Asks the host for the next block's payload, if this member may propose and the request has changed.
     pub(super) fn want_payload(&mut self) {
         let turn = self.turn();
         if turn.is_some() && turn != self.wanted {
@@ -274,16 +278,16 @@ impl Raft {
     fn turn(&self) -> Option<Turn> {
         let last = self.log.last();
         let is_leader = matches!(self.role, Role::Leader(_));
-        let under_way = last.height.saturating_sub(self.commit);
+        let in_flight = last.height.saturating_sub(self.commit);
         let is_first = self.log.last_term() != self.term();
-        if !is_leader || (under_way >= IN_FLIGHT && !is_first) {
+        if !is_leader || (in_flight >= IN_FLIGHT && !is_first) {
             return None;
         }
-        // The first block of a term commits what earlier terms left (section 8).
+        // The first block of a term is urgent, because it commits the entries of earlier terms (section 8).
         self.log.chain.turn(self.commit, self.term(), is_first)
     }
 
-    /// Appends a block of its own.
+    /// Appends a new block with the host's payload, unless the turn is stale.
     pub(super) fn propose(&mut self, turn: &Turn, draft: Draft) {
         if self.wanted.take_if(|wanted| wanted.is_place_of(turn)).is_none() {
             return;

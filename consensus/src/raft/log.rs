@@ -8,7 +8,7 @@ use witan_types::{BlockId, Header, Height};
 #[derive(Clone, Debug)]
 pub(super) struct Log {
     pub(super) chain: Chain,
-    /// The epoch's base block, which counts as of term 0 whatever its tag.
+    /// The epoch's base block, which has term 0 whatever its tag.
     base: BlockId,
 }
 
@@ -45,7 +45,7 @@ impl Log {
         self.chain.at(height).map(|found| self.point(found))
     }
 
-    /// The first entry of the term of the entry at `height`.
+    /// The first entry that has the same term as the entry at `height`.
     pub(super) fn first_of_term(&self, height: Height) -> Option<End> {
         let term = self.at(height)?.term;
         let headers = self.chain.down_from(height).map(|entry| &entry.block.header);
@@ -53,7 +53,7 @@ impl Log {
         Some(End { term, height: first.map_or(height, |header| header.height) })
     }
 
-    /// The highest height of an entry of at most this term and height.
+    /// The height of the last entry whose term and height do not exceed those of `end`, or else the root's height.
     pub(super) fn last_up_to(&self, end: End) -> Height {
         let mut headers = self.chain.down_from(end.height).map(|entry| &entry.block.header);
         headers.find(|header| header.tag <= end.term).unwrap_or(self.chain.root().0).height

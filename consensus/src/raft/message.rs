@@ -1,5 +1,5 @@
-//! What members tell each other, and the stateless judgement of it. Members trust each other and links are
-//! authenticated, so nothing is signed; yet nothing that is said may harm more than the protocol.
+//! Raft's messages and their stateless verification. Members trust each other and links are authenticated, so nothing
+//! is signed. Even so, a bad message must not harm the node beyond disrupting the protocol.
 
 use super::rules::{End, Term};
 use crate::engine::{Instance, Rejected};
@@ -9,63 +9,63 @@ use std::sync::Arc;
 use witan_types::codec::bounded;
 use witan_types::{Block, BlockId, Committee, Height, ValidatorIndex, Wire};
 
-/// The most entries that one append carries.
+/// The maximum number of entries in one append.
 pub const MAX_ENTRIES: usize = crate::chain::MAX_BLOCKS;
 
 /// A message between members (figure 2; thesis, sections 3.10 and 9.6).
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
-    /// "Would you vote for me in this term?"
+    /// Asks whether the receiver would vote for the sender in the given term.
     PreVote(Request),
-    /// The answer.
+    /// The reply to `PreVote`.
     PreVoteReply(Reply),
-    /// "Vote for me in this term."
+    /// Requests the receiver's vote in the given term.
     RequestVote(Request),
-    /// The answer.
+    /// The reply to `RequestVote`.
     VoteReply(Reply),
-    /// The leader's entries, or only its being there.
+    /// The leader's entries, or a heartbeat (`AppendEntries` in the paper).
     Append(Append),
-    /// The answer.
+    /// The reply to `Append`.
     Appended(Appended),
-    /// The leader is about to stop: "campaign at once".
+    /// The leader is about to stop, and asks the receiver to campaign at once (`TimeoutNow` in the thesis).
     HandOver(Term),
-    /// What you need is no longer in my log: it starts at this height.
+    /// The leader has truncated its log up to this height, so the receiver must fetch sealed blocks.
     Gone(Height),
 }
 
-/// A candidate's request.
+/// A request for a vote or pre-vote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Request {
-    /// The term it is, or would be, a candidate in.
+    /// The term in which the sender campaigns or, for a pre-vote, would campaign.
     pub term: Term,
-    /// Where its log ends.
+    /// The term and height of the sender's last entry.
     pub end: End,
-    /// The leader itself asked it to: whoever hears that leader need not mind.
+    /// Whether this is a leadership transfer, in which members may vote despite having a live leader.
     pub handed_over: bool,
 }
 
-/// The answer to a request.
+/// The reply to a [`Request`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Reply {
-    /// The term asked for if granted, else the newest term known.
+    /// The requested term if granted, and otherwise the voter's current term.
     pub term: Term,
-    /// Whether it is, or would be, a vote.
+    /// Whether the vote or pre-vote is granted.
     pub granted: bool,
 }
 
-/// An entry by place, term and name. Names chain, so whoever holds the same one holds the same log up to it.
+/// Identifies a log entry. Block ids form a hash chain, so logs that share an entry are identical up to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Point {
-    /// Its height.
+    /// The entry's height.
     pub height: Height,
-    /// Its term.
+    /// The entry's term.
     pub term: Term,
-    /// Its block.
+    /// The id of the entry's block.
     pub id: BlockId,
 }
 
 impl Point {
-    /// Where a log ends that ends here.
+    /// The [`End`] of a log whose last entry this is.
     pub fn end(&self) -> End {
         End { term: self.term, height: self.height }
     }
@@ -78,29 +78,29 @@ pub struct Append {
     pub term: Term,
     /// The entry right before the new ones.
     pub prev: Point,
-    /// The new ones, ascending; none if the leader only says that it is there.
+    /// The new entries in height order. Empty in a heartbeat.
     #[borsh(deserialize_with = "bounded::<MAX_ENTRIES, _, _>")]
     pub entries: Vec<Arc<Block>>,
-    /// What the leader knows to be committed.
+    /// The leader's commit height.
     pub commit: Height,
 }
 
 /// The answer to an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Appended {
-    /// The newest term known.
+    /// The follower's current term.
     pub term: Term,
-    /// What came of it.
+    /// Whether the logs matched.
     pub result: AppendResult,
 }
 
-/// What came of an append.
+/// The outcome of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum AppendResult {
-    /// Up to this height the log is on disk and equals the leader's.
+    /// The follower's log is durable and matches the leader's up to this height.
     Matched(Height),
-    /// The entry before the new ones is another here, or missing. Up to this one, the first of its term or the last of all,
-    /// logs may agree (section 5.3, "the term of the conflicting entry").
+    /// The follower's entry at `prev` differs or is missing. The value is a hint for backtracking: the first entry of
+    /// the conflicting term, or else the end of the follower's log (section 5.3).
     Conflict(End),
 }
 
@@ -109,7 +109,7 @@ impl Wire for Message {
 }
 
 impl Message {
-    /// Judges everything that can be judged without state.
+    /// Runs all checks that need no engine state.
     pub(super) fn verify(
         &self,
         instance: &Instance,
@@ -129,7 +129,6 @@ impl Message {
         }
     }
 
-    /// The blocks it carries.
     pub(super) fn blocks(&self) -> Vec<&Arc<Block>> {
         match self {
             Message::Append(append) => append.entries.iter().collect(),
@@ -144,7 +143,7 @@ impl Message {
     }
 }
 
-/// No one leads term 0, and terms have no end that is ever reached: one so high is no term.
+/// Rejects term 0, which has no leader, and terms too high for elections ever to reach.
 fn check_term(term: Term) -> Result<(), Rejected> {
     const HIGHEST: Term = 1 << 62;
     if (1..=HIGHEST).contains(&term) { Ok(()) } else { Err(Rejected::Inconsistent("an invalid term")) }

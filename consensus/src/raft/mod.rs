@@ -20,7 +20,7 @@
 //! ```text
 //! leader     Append     new entries and the commit height; the leader writes its own copy in parallel
 //! follower   Appended   sent once the entries are durable
-//! leader     Append     announces the new commit height, once a majority has an entry of this term on disk; unanswered
+//! leader     Append     the new commit height, once a majority has an entry of this term on disk; needs no reply
 //! ```
 //!
 //! Replication is pipelined. The leader keeps up to [`IN_FLIGHT`] uncommitted blocks, and up to [`MAX_APPENDS`]
@@ -116,19 +116,17 @@ use state::Recorded;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Committee, EngineKind, FaultModel, Height, SealedHeader, ValidatorIndex};
 
-/// After so many records the ballot is written again: none above its record can go, and each is a whole block.
+/// The term and vote are rewritten after this many records, because their record blocks truncation of later entries.
 const REWRITE_AFTER: Seq = 8;
 
-/// What a member does in its term.
+/// A member's role in the current term.
 #[derive(Clone, Debug)]
 enum Role {
-    /// Takes what the leader says.
     Follower,
-    /// Asks whether it would be elected in the next term.
+    /// Collects pre-votes for the next term.
     PreCandidate(Votes),
-    /// Asks to be elected.
+    /// Collects votes for the current term.
     Candidate(Votes),
-    /// Leads.
     Leader(Leading),
 }
 
@@ -146,17 +144,17 @@ pub struct Raft {
     stable: Height,
     /// The highest height known to be committed.
     commit: Height,
-    /// The highest block handed out as decided, or durable before the start.
+    /// The highest height that was output as decided, or was durable in the ledger at startup.
     emitted: Height,
     role: Role,
     leader: Option<ValidatorIndex>,
-    /// When the leader was last heard.
+    /// The time of the leader's last append, or of the last vote that this member granted.
     heard: Option<Tick>,
     incoming: Incoming,
-    /// Elections in a row that brought no leader.
+    /// The number of consecutive failed elections.
     failures: u64,
-    /// When each member was last told that its entries are gone.
-    told_gone: RateLimit,
+    /// The rate limit on [`Message::Gone`].
+    gone_limit: RateLimit,
     running: Running,
     pending: bool,
     wanted: Option<crate::engine::Turn>,
@@ -211,7 +209,7 @@ impl Engine for Raft {
             }
             Input::Timeout(timer) => self.on_timer(timer),
             Input::Payload(turn, draft) => self.propose(&turn, draft),
-            Input::Validated(id, verdict) => self.incoming.judged(id, verdict),
+            Input::Validated(id, verdict) => self.incoming.on_verdict(id, verdict),
             Input::Durable(seq) => self.on_durable(seq),
             Input::Stable(sealed) => self.on_stable(&sealed),
             Input::Pending(pending) => self.pending = pending,
@@ -234,17 +232,17 @@ impl Engine for Raft {
             certified: self.log.last().height.max(self.commit),
             consecutive_timeouts: u32::try_from(self.failures).unwrap_or(u32::MAX),
             timed_out: Vec::new(),
-            timer_running: self.running.is_counting_down(),
+            timer_running: self.running.is_election_timer_running(),
         }
     }
 
     fn view_timer(&self) -> Option<Timer> {
-        self.running.counts_down()
+        self.running.election_timer()
     }
 }
 
 impl Raft {
-    /// Like [`Engine::open`], with a mistake planted: for tests of the tests.
+    /// Like [`Engine::open`], with a mutant that the tests must catch.
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn open_with_fault(
         setup: Setup,
@@ -274,7 +272,7 @@ impl Raft {
             heard: None,
             incoming: Incoming::default(),
             failures: 0,
-            told_gone: RateLimit::default(),
+            gone_limit: RateLimit::default(),
             running: Running::default(),
             pending: false,
             wanted: None,
@@ -286,9 +284,9 @@ impl Raft {
         (engine, outputs)
     }
 
-    /// Draws every conclusion from what the step changed, and hands out what it said.
+    /// Ends a step: appends, commits and replicates as far as possible, sets timers, and returns the outputs.
     fn settle(&mut self) -> Outputs<Raft> {
-        self.take_in();
+        self.append_waiting();
         self.advance_commit();
         self.decide();
         self.replicate();
@@ -307,7 +305,7 @@ impl Raft {
             Message::Appended(appended) => self.on_appended(from, appended),
             Message::HandOver(term) => self.on_hand_over(from, term),
             Message::Gone(stable) => {
-                // A hint, for the host to check.
+                // The height is only a hint, which the host checks.
                 if stable > self.commit {
                     self.out.behind = self.out.behind.max(Some(stable));
                 }
@@ -319,20 +317,19 @@ impl Raft {
         self.recorded.ballot.term
     }
 
-    /// Enters a later term, as a follower of nobody yet (figure 2, "All Servers").
+    /// If `term` is newer, enters it as a follower with no known leader (figure 2, "All Servers").
     fn enter_term(&mut self, term: Term) {
         if term > self.term() {
             self.record_ballot(Ballot { term, vote: None });
-            self.follow(None);
+            self.become_follower(None);
         }
     }
 
-    /// Becomes a follower.
-    fn follow(&mut self, leader: Option<ValidatorIndex>) {
+    fn become_follower(&mut self, leader: Option<ValidatorIndex>) {
         if !matches!(self.role, Role::Follower) || self.leader != leader {
             self.role = Role::Follower;
             self.leader = leader;
-            self.incoming.forget();
+            self.incoming.reset();
             self.wanted = None;
         }
     }
@@ -351,13 +348,13 @@ impl Raft {
         seq
     }
 
-    fn say(&mut self, to: ValidatorIndex, message: Message) {
+    fn send_to(&mut self, to: ValidatorIndex, message: Message) {
         self.out.send.push((To::One(to), message));
     }
 
-    /// Puts a block on top of the log. It goes to disk before anything that rests on it is said.
+    /// Appends a block to the log, and queues its record for the write-ahead log.
     fn append_entry(&mut self, block: Arc<Block>) {
-        // Beside an entry it costs no sync of its own.
+        // Rewriting the term and vote together with an entry needs no extra fsync.
         if self.recorded.seq.is_some_and(|seq| seq.saturating_add(REWRITE_AFTER) < self.next_seq) {
             self.record_ballot(self.recorded.ballot);
         }
@@ -370,7 +367,7 @@ impl Raft {
         self.count_own_vote();
     }
 
-    /// Hands out what is committed, oldest first, each once.
+    /// Outputs the newly committed blocks in height order.
     fn decide(&mut self) {
         let from = self.rules.first_undecided(self.emitted, self.commit);
         let decided = self.log.chain.from(from).take_while(|entry| entry.block.header.height <= self.commit);
@@ -387,15 +384,15 @@ impl Raft {
             return;
         }
         if header.id() != self.base {
-            // Others decided it without this member, perhaps in a later term than the one that it leads.
+            // The block may have been decided without this member, in a later term.
             self.enter_term(header.tag);
         }
         if !self.log.chain.settle_at(header) {
-            self.incoming.forget();
+            self.incoming.reset();
             if matches!(self.role, Role::Leader(_)) {
-                // It lacked what was committed, so a later term has begun. What followers hold of its old log must not count
-                // for the new one.
-                self.follow(None);
+                // A leader that lacks a committed block has been superseded. It steps down, because its followers'
+                // matched heights refer to the discarded log.
+                self.become_follower(None);
             }
         }
         self.stable = header.height;
@@ -404,7 +401,7 @@ impl Raft {
         self.truncate();
     }
 
-    /// Names the oldest record still needed.
+    /// Lets the host truncate the write-ahead log below the oldest record that a restart needs.
     fn truncate(&mut self) {
         let oldest = self.log.chain.oldest_record(self.stable).unwrap_or(self.next_seq);
         self.out.truncate = self.recorded.seq.into_iter().chain([oldest]).min();

@@ -1,4 +1,4 @@
-//! Terms in time: when to ask for votes, when to say that one leads.
+//! Election and heartbeat timers.
 
 use super::rules::Term;
 use super::{Raft, Role};
@@ -7,15 +7,15 @@ use crate::pacing::{backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::time::Duration;
 
-/// The shortest wait for what is left of a time-out: a host's clock may be coarser than what is left.
-const LEAST_WAIT: Duration = Duration::from_millis(1);
+/// The minimum delay when a timer is set for the remainder of a timeout, because the host's clock may be coarse.
+const MIN_WAIT: Duration = Duration::from_millis(1);
 
 /// The engine's timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Asks for votes, unless a leader was heard meanwhile: numbered, so that a stale one is ignored.
+    /// Starts a pre-vote, unless a leader was heard from meanwhile. The serial number identifies stale timers.
     Election(u64),
-    /// Says that it leads.
+    /// Makes the leader of this term send heartbeats.
     Heartbeat(Term),
 }
 
@@ -23,64 +23,63 @@ impl witan_types::Wire for Timer {
     const MAX_BYTES: usize = 9;
 }
 
-/// Which timers run.
+/// The state of the timers.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Running {
-    /// The number of the last election timer.
+    /// The serial number of the latest election timer.
     elections: u64,
-    /// Whether it runs.
+    /// Whether the election timer is running.
     election: bool,
-    /// How long the wait for a leader is, and since when.
+    /// The current election timeout. `since` is the time at which the timer was last set.
     wait: Duration,
     since: Duration,
     heartbeat: Option<Term>,
 }
 
 impl Running {
-    /// Whether an election will follow if nothing happens.
-    pub(super) fn is_counting_down(&self) -> bool {
+    pub(super) fn is_election_timer_running(&self) -> bool {
         self.election
     }
 
-    /// The timer that asks for votes.
-    pub(super) fn counts_down(&self) -> Option<Timer> {
+    /// The election timer, if it is running.
+    pub(super) fn election_timer(&self) -> Option<Timer> {
         self.election.then_some(Timer::Election(self.elections))
     }
 }
 
 impl Raft {
-    /// Whether anything waits to be agreed on: the host's work, entries that are not known to be committed, a follower in
-    /// reach that does not hold all of them yet.
+    /// Whether the host has pending work, an entry is not known to be committed, or a reachable follower lags.
     fn has_work(&self) -> bool {
         let last = self.log.last().height;
         let lags = match &self.role {
-            Role::Leader(leading) => leading.is_followed_late(last, self.now, self.silence()),
+            Role::Leader(leading) => leading.has_lagging_follower(last, self.now, self.contact_timeout()),
             _ => false,
         };
         self.pending || self.incoming.is_waiting() || last > self.commit || lags
     }
 
-    /// How long a leader takes a follower that does not answer to be in reach.
-    pub(super) fn silence(&self) -> Duration {
+    /// The time without a reply after which a leader considers a follower unreachable.
+    pub(super) fn contact_timeout(&self) -> Duration {
         self.setup.base_timeout.saturating_mul(2)
     }
 
-    /// Whether it says nothing of its own accord.
-    pub(super) fn is_quiet(&self) -> bool {
+    /// Whether the heartbeat timer is stopped, which on a leader means that there is no work.
+    pub(super) fn is_idle(&self) -> bool {
         self.running.heartbeat.is_none()
     }
 
-    /// Sets the timers that must run and do not. None runs while there is no work.
+    /// Starts the timer that the role needs, unless it is running. Stops all timers while there is no work.
     pub(super) fn run_timers(&mut self) {
         if !self.has_work() {
-            (self.running.election, self.running.heartbeat) = (false, None);
+            self.running.election = false;
+            self.running.heartbeat = None;
             return;
         }
         let (now, term) = (self.now, self.term());
         if let Role::Leader(leading) = &mut self.role {
             self.running.election = false;
             if self.running.heartbeat != Some(term) {
-                leading.forgive_silence(now);
+                leading.reset_contact_times(now);
                 self.set_heartbeat();
             }
         } else {
@@ -104,8 +103,8 @@ impl Raft {
         self.out.timers.push((Timer::Election(self.running.elections), wait));
     }
 
-    /// How long to wait for a leader: up to twice the base, so that votes are seldom split (section 5.2), longer with each
-    /// election that brought none. At the very start one member goes ahead, for there is nothing to wait for.
+    /// The base timeout, backed off per failed election, plus up to 100% jitter against split votes (section 5.2). A
+    /// new epoch has no leader to wait for, so one designated member gets a short timeout.
     fn election_timeout(&self) -> Duration {
         let size = u64::try_from(self.setup.committee.size()).unwrap_or(u64::MAX).max(1);
         let is_fresh = self.term() == 0 && self.log.last().term == 0 && matches!(self.role, Role::Follower);
@@ -123,9 +122,9 @@ impl Raft {
             }
             Timer::Heartbeat(term) if self.running.heartbeat == Some(term) && term == self.term() => {
                 self.check_quorum();
-                self.ask_the_stuck();
+                self.reset_stalled_followers();
                 if matches!(self.role, Role::Leader(_)) {
-                    self.say_present();
+                    self.send_heartbeats();
                     self.set_heartbeat();
                 }
             }
@@ -133,25 +132,25 @@ impl Raft {
         }
     }
 
-    /// A leader heard since the timer was set has its full time from then on.
+    /// Starts a pre-vote. If the leader was heard from meanwhile, instead restarts the timeout from that moment.
     fn on_election_timer(&mut self) {
         self.running.election = false;
         let heard = self.heard.map(|heard| heard.0).filter(|heard| *heard > self.running.since);
         let due = heard.map_or(self.now.0, |heard| heard.saturating_add(self.running.wait));
         let left = due.saturating_sub(self.now.0);
         if !left.is_zero() {
-            self.set_election_timer(left.max(LEAST_WAIT));
+            self.set_election_timer(left.max(MIN_WAIT));
             return;
         }
-        // Whoever only asks promises nothing and splits no vote. Were that to count, members without a quorum would wait ever
-        // longer, and long after it is back.
+        // Only real elections back off, since a pre-vote cannot split votes. Otherwise timeouts would grow while no
+        // quorum is reachable, and delay recovery afterwards.
         if matches!(self.role, Role::Candidate(_)) {
             self.failures = self.failures.saturating_add(1);
         }
         if !matches!(self.role, Role::PreCandidate(_))
             || is_turn_to_repeat(&self.setup, self.running.elections)
         {
-            self.ask_for_votes();
+            self.start_pre_vote();
         }
     }
 }

@@ -1,41 +1,41 @@
-//! The safety predicates of Raft, alone: who may be voted for, what may be replaced, what is committed. Everything rests
-//! on these few lines and on ballots and entries being on disk before what they allow leaves.
+//! The safety predicates of Raft, for voting, overwriting entries and committing. Safety depends only on these rules,
+//! and on persisting terms, votes and entries before sending the messages that rely on them.
 //!
 //! Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (USENIX ATC 2014, extended
-//! version), sections 5.2 to 5.4, and Ongaro's thesis (Stanford 2014), sections 3.10 (hand-over), 6.2 (check-quorum) and
-//! 9.6 (pre-vote).
+//! version), sections 5.2 to 5.4, and Ongaro's thesis (Stanford 2014), sections 3.10 (hand-over), 6.2 (check-quorum)
+//! and 9.6 (pre-vote).
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::{Height, ValidatorIndex};
 
-/// A Raft term; the first is 1. The epoch's base block counts as of term 0.
+/// A Raft term; the first is 1. The epoch's base block has term 0.
 pub type Term = u64;
 
-/// Where a log ends. The one of the later term is ahead, and of two of one term the longer (section 5.4.1): the derived
-/// order says just that.
+/// The position of a log's last entry. The derived order compares terms and then heights, so the greater value belongs
+/// to the more up-to-date log (section 5.4.1).
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, BorshSerialize, BorshDeserialize,
 )]
 pub struct End {
-    /// The term of its last entry.
+    /// The term of the last entry.
     pub term: Term,
-    /// The height of its last entry.
+    /// The height of the last entry.
     pub height: Height,
 }
 
-/// The newest term known and the vote given in it: one value, written whole (figure 2, "Persistent state").
+/// The paper's `currentTerm` and `votedFor`, which are persisted atomically (figure 2, "Persistent state").
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, BorshSerialize, BorshDeserialize,
 )]
 pub struct Ballot {
     /// The term.
     pub term: Term,
-    /// For whom this member voted in it.
+    /// The candidate that this member voted for in the term.
     pub vote: Option<ValidatorIndex>,
 }
 
-/// Whether a candidate's log holds at least what one's own does, so that it may hold everything committed
-/// (section 5.4.1).
+/// Whether the candidate's log is at least as up to date as the voter's. This election restriction ensures that a
+/// leader has all committed entries (section 5.4.1).
 pub fn is_up_to_date(candidate: End, own: End) -> bool {
     candidate >= own
 }
@@ -49,27 +49,27 @@ pub fn may_vote(ballot: Ballot, own: End, term: Term, candidate: ValidatorIndex,
     is_free && is_up_to_date(candidate_end, own)
 }
 
-/// Whether to tell somebody who asks before an election that it would get the vote: not while a leader is heard, and
-/// only if it would be voted for in the term it asks for (thesis, section 9.6). It promises nothing.
+/// Whether to grant a pre-vote: only without a live leader, for a later term, and to a candidate whose log is up to
+/// date (thesis, section 9.6). A pre-vote does not bind the voter.
 pub fn would_vote(ballot: Ballot, own: End, hears_leader: bool, term: Term, candidate_end: End) -> bool {
     !hears_leader && term > ballot.term && is_up_to_date(candidate_end, own)
 }
 
-/// The highest height that a quorum holds, by what each member is known to hold (figure 2, "Rules for Servers", leaders).
-/// `None` with fewer members than a quorum.
+/// The highest height that is replicated on a quorum, given each member's matched height (figure 2, "Rules for
+/// Servers", leaders). `None` with fewer members than a quorum.
 pub fn held_by_quorum(matched: &[Height], quorum: usize) -> Option<Height> {
     let mut descending = matched.to_vec();
     descending.sort_unstable_by(|a, b| b.cmp(a));
-    quorum.checked_sub(1).and_then(|place| descending.get(place)).copied()
+    quorum.checked_sub(1).and_then(|position| descending.get(position)).copied()
 }
 
-/// Whether a leader of `term` may call an entry committed that a quorum holds: only one of its own term, which commits all
-/// before it. One of an earlier term may still be replaced, whoever holds it (section 5.4.2, figure 8).
+/// Whether a leader may commit an entry by counting replicas: only if it is from the leader's own term. That commits
+/// all earlier entries too. An older term's entry can be overwritten even on a majority (section 5.4.2, figure 8).
 pub fn may_commit(entry_term: Term, term: Term) -> bool {
     entry_term == term
 }
 
-/// Whether entries from `height` on may be replaced by a leader's: never what is committed (section 5.3).
+/// Whether a leader's entries may overwrite the log from `height` on. Committed entries must stay (section 5.3).
 pub fn may_replace(height: Height, commit: Height) -> bool {
     height > commit
 }

@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! Raft's write-ahead log records, and recovery from them.
 
 use super::log::Log;
 use super::rules::Ballot;
@@ -11,10 +11,10 @@ use witan_types::{Block, Height, Wire};
 /// A record of the consensus log.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Record {
-    /// Term and vote, in one: replaces the one before. In two writes, a crash between them would free a vote already
-    /// given.
+    /// The current term and vote, superseding any earlier such record. With separate records, a crash between the two
+    /// writes could allow a second vote in a term.
     Ballot(Ballot),
-    /// An entry: replaces what stood at its height, and all above.
+    /// A log entry. It replaces any entries at or above its height.
     Entry(Arc<Block>),
 }
 
@@ -22,14 +22,14 @@ impl Wire for Record {
     const MAX_BYTES: usize = Block::MAX_BYTES + 64;
 }
 
-/// A ballot with the place of its record; none before the first.
+/// The current term and vote, with the sequence number of their latest record, if any.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Recorded {
     pub(super) ballot: Ballot,
     pub(super) seq: Option<Seq>,
 }
 
-/// Takes up what the records tell: the ballot, and into `log` the entries that reach its root.
+/// Replays the records: adds to `log` the entries that extend its root, and returns the latest term and vote.
 pub(super) fn restore(log: &mut Log, records: Vec<(Seq, Record)>) -> Recorded {
     let mut recorded = Recorded::default();
     let mut entries: BTreeMap<Height, (Arc<Block>, Seq, ())> = BTreeMap::new();

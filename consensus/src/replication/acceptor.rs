@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Header, Height};
 
-/// The promise is written again after this many records, because truncation must keep its latest record and all later ones.
+/// The promise is rewritten after this many records, because its latest record blocks truncation of all later ones.
 const REWRITE_AFTER: Seq = 8;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Acceptor<B> {
     promised: B,
-    /// The first and the latest record of the promise.
+    /// The sequence numbers of the current promise's first record and of its latest rewrite.
     promise_records: Option<(Seq, Seq)>,
     /// Each entry notes the highest ballot under which that block itself was accepted.
     chain: Chain<B>,
@@ -25,7 +25,7 @@ pub(crate) struct Acceptor<B> {
     /// The values of `accepted` whose records are not yet durable, oldest first.
     unsynced: VecDeque<(Seq, Height)>,
     durably_accepted: Height,
-    /// It is not persisted, and restarts at the stable height.
+    /// The highest height known to be chosen. It is not persisted, so a restart resets it to the stable height.
     chosen: Height,
     stable: Height,
     records: Vec<(Seq, Record<B>)>,
@@ -126,7 +126,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         self.promise_records.is_none_or(|(first, _)| first <= self.durable)
     }
 
-    /// The newest record and the newest durable one.
+    /// The sequence numbers of the newest record and of the newest durable record.
     pub(crate) fn write_progress(&self) -> (Seq, Seq) {
         (self.newest, self.durable)
     }
@@ -138,12 +138,14 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         ballots
     }
 
-    /// Promises a ballot, and returns whether it is higher than the last.
+    /// Promises `ballot` if it is higher than the current promise, and returns whether it was.
     pub(super) fn promise(&mut self, ballot: B) -> bool {
         if ballot <= self.promised {
             return false;
         }
-        (self.promised, self.accepted, self.durably_accepted) = (ballot, 0, 0);
+        self.promised = ballot;
+        self.accepted = 0;
+        self.durably_accepted = 0;
         self.unsynced.clear();
         if !self.planted.is(PlantedFault::PromiseNotSaved) {
             let seq = self.write(Record::Promise(ballot));
@@ -152,7 +154,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         true
     }
 
-    /// Accepts a chain of blocks under the promised ballot. The first one's parent must be held.
+    /// Accepts a chain of blocks under the promised ballot. The log must contain the first block's parent.
     pub(crate) fn accept_all(&mut self, blocks: Vec<Arc<Block>>) {
         let Some(last) = blocks.last().map(|block| block.header.height) else { return };
         for block in blocks {
@@ -199,7 +201,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         }
     }
 
-    /// Notes that a block is chosen, if it is held.
+    /// Marks a block as chosen, if the log contains it.
     pub(crate) fn learn(&mut self, point: Point) {
         if self.holds(point) {
             self.choose(point.height);
@@ -217,7 +219,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         }
     }
 
-    /// Notes a stable block. Returns false if the chain lacked it, and has restarted from it.
+    /// Handles a new stable block. If the chain lacks that block, resets the chain to it and returns false.
     pub(super) fn on_stable(&mut self, header: &Header) -> bool {
         if header.height <= self.stable {
             return true;
@@ -225,7 +227,9 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         self.stable = header.height;
         let is_held = self.chain.settle_at(header);
         if !is_held {
-            (self.accepted, self.durably_accepted, self.chosen) = (0, 0, header.height);
+            self.accepted = 0;
+            self.durably_accepted = 0;
+            self.chosen = header.height;
             self.unsynced.clear();
         }
         self.choose(header.height);

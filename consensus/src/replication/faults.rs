@@ -11,7 +11,7 @@ pub enum PlantedFault {
     BallotNotSaved,
     /// An acceptor accepts a ballot below its promise.
     AcceptsBelowPromise,
-    /// An answer to another ballot counts for this one.
+    /// An acknowledgement of another ballot counts for the current ballot.
     OldAnswerCounts,
     /// The quorum is one member too small.
     SmallQuorum,

@@ -19,7 +19,7 @@ struct Waiting {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
-    /// A chain that extends the acceptor's agreed block.
+    /// A chain that extends the highest block that is chosen, or accepted under the promised ballot.
     waiting: VecDeque<Waiting>,
     /// The leader's chosen height.
     chosen: Height,
@@ -57,8 +57,8 @@ impl Inbox {
         }
     }
 
-    /// Removes and returns the blocks that may be accepted, and also returns those that the host has yet to be asked about.
-    /// A block that is chosen or already held needs no validation.
+    /// Returns the blocks that are ready to accept, which it removes, and the blocks to submit for validation. A block
+    /// that is chosen or already in the log needs no validation.
     pub(super) fn take(
         &mut self,
         agreed: Point,
@@ -81,7 +81,7 @@ impl Inbox {
         (ready, unasked.collect())
     }
 
-    /// Drops the blocks that do not extend `agreed`, which a seal may have moved.
+    /// Drops the blocks that do not extend `agreed`, which changes when a sealed block overtakes the log.
     fn rebase(&mut self, agreed: Point) {
         while self.waiting.pop_front_if(|front| !agreed.is_parent_of(&front.block)).is_some() {}
     }

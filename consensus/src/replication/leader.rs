@@ -1,4 +1,4 @@
-//! The leader's record of each follower: what it has accepted, and what is on its way to it.
+//! The leader's replication state for each follower: accepted heights, proposals in flight and retransmission.
 
 use super::acceptor::Acceptor;
 use super::message::{Accept, Message};
@@ -11,18 +11,18 @@ const MAX_UNANSWERED: usize = 8;
 
 #[derive(Clone, Debug, Default)]
 struct Progress {
-    /// The height up to which it has accepted this ballot's chain, once it has answered.
+    /// The height up to which the follower has accepted this ballot's chain. `None` before its first reply.
     accepted: Option<Height>,
-    /// The last height sent to it.
+    /// The height of the last block sent to the follower.
     sent: Height,
     /// The last heights of the unanswered proposals, oldest first.
     unanswered: VecDeque<Height>,
-    /// The last chosen height sent to it.
-    told_chosen: Height,
-    /// The height from which blocks were retransmitted since the last heartbeat. Every proposal behind a lost one reports
-    /// the same gap.
+    /// The last chosen height sent to the follower.
+    sent_chosen: Height,
+    /// The height above which blocks were retransmitted since the last heartbeat. This prevents repeats, since the
+    /// follower reports the same gap for every proposal after a lost one.
     rewound_to: Option<Height>,
-    /// Whether it needs blocks that this log has dropped. It gets only heartbeats until it has fetched them.
+    /// Whether the follower needs truncated blocks. It gets no proposals until it has fetched them.
     is_far_behind: bool,
 }
 
@@ -71,26 +71,28 @@ impl Leader {
         has_advanced
     }
 
-    /// Retransmits from above `height`, unless that was just done. Returns whether it was due.
+    /// Schedules retransmission above `height`. Returns false if that was already done since the last heartbeat.
     pub(super) fn rewind(&mut self, follower: ValidatorIndex, height: Height, root: Height) -> bool {
         let Some(progress) = self.followers.get_mut(&follower) else { return false };
         let is_due = progress.rewound_to.is_none_or(|earlier| earlier < height);
         if is_due {
-            (progress.rewound_to, progress.sent, progress.is_far_behind) =
-                (Some(height), height, height < root);
+            progress.rewound_to = Some(height);
+            progress.sent = height;
+            progress.is_far_behind = height < root;
             progress.unanswered.clear();
         }
         is_due
     }
 
-    /// An empty proposal on top of all that was sent to a follower.
+    /// Builds an empty `Accept` whose parent is the last block sent to the follower.
     pub(super) fn heartbeat<B: Copy + Ord + Default>(
         &mut self,
         follower: ValidatorIndex,
         log: &Acceptor<B>,
     ) -> Option<Message<B>> {
         let progress = self.followers.get_mut(&follower)?;
-        (progress.rewound_to, progress.told_chosen) = (None, log.chosen());
+        progress.rewound_to = None;
+        progress.sent_chosen = log.chosen();
         let parent = log.at(progress.sent).unwrap_or(log.chosen_point());
         Some(Message::Accept(Accept {
             ballot: log.promised(),
@@ -100,8 +102,8 @@ impl Leader {
         }))
     }
 
-    /// The blocks and the chosen height that each follower has not been sent.
-    pub(super) fn news<B: Copy + Ord + Default>(
+    /// Builds the messages with each follower's unsent blocks and any new chosen height.
+    pub(super) fn next_messages<B: Copy + Ord + Default>(
         &mut self,
         log: &Acceptor<B>,
     ) -> Vec<(ValidatorIndex, Message<B>)> {
@@ -111,11 +113,12 @@ impl Leader {
                 && let Some(parent) = log.at(progress.sent).filter(|parent| *parent != log.last())
             {
                 let blocks = log.chain().page(parent.height.saturating_add(1));
-                (progress.sent, progress.told_chosen) = (parent.height + blocks.len() as Height, chosen);
+                progress.sent = parent.height + blocks.len() as Height;
+                progress.sent_chosen = chosen;
                 progress.unanswered.push_back(progress.sent);
                 messages.push((*follower, Message::Accept(Accept { ballot, parent, blocks, chosen })));
             }
-            if progress.accepted.is_some() && std::mem::replace(&mut progress.told_chosen, chosen) < chosen {
+            if progress.accepted.is_some() && std::mem::replace(&mut progress.sent_chosen, chosen) < chosen {
                 messages.push((*follower, Message::Chosen(ballot, chosen)));
             }
         }

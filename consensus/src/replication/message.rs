@@ -8,7 +8,7 @@ use std::sync::Arc;
 use witan_types::codec::bounded;
 use witan_types::{Block, BlockId, Height, Wire};
 
-/// An upper bound on the encoded size of a message of either engine.
+/// An upper bound on the encoded size of a Paxos or primary-backup message.
 pub(crate) const MAX_MESSAGE_BYTES: usize = Block::MAX_BYTES + 2048;
 
 /// A block by height and ID. IDs form a hash chain, so it also names all ancestors.
@@ -41,7 +41,7 @@ pub enum Message<B> {
     Accept(Accept<B>),
     /// The sender has durably accepted the ballot's chain up to this block, or knows it as chosen (phase 2b).
     Accepted(B, Point),
-    /// Like `Accepted`, but the sender lacks the blocks between this one and those of an `Accept`.
+    /// Like `Accepted`, but also reports a gap between this block and the blocks of a received `Accept`.
     Missing(B, Point),
     /// The ballot's chain is chosen up to this height.
     Chosen(B, Height),
@@ -66,7 +66,7 @@ impl<B: BorshSerialize + BorshDeserialize> Wire for Record<B> {
     const MAX_BYTES: usize = Block::MAX_BYTES + 64;
 }
 
-/// The highest durable promise of a disk, for [`WriteAheadRules`](crate::engine::WriteAheadRules).
+/// A member's highest durable promise, for [`WriteAheadRules`](crate::engine::WriteAheadRules).
 #[derive(Debug, Default)]
 pub struct Promised<B>(pub(crate) B);
 
@@ -77,7 +77,7 @@ impl<B: Copy + Ord> Promised<B> {
         }
     }
 
-    /// Accepted blocks are not checked: a seal may stand in for them, which the records do not show.
+    /// Whether the message's ballot is durable. Blocks are not checked, because sealed blocks may have no record.
     pub(crate) fn allows(&self, message: &Message<B>) -> bool {
         match message {
             Message::Accept(Accept { ballot, .. })
@@ -90,7 +90,6 @@ impl<B: Copy + Ord> Promised<B> {
 }
 
 impl<B> Message<B> {
-    /// The blocks that it carries.
     pub(crate) fn blocks(&self) -> Vec<&Arc<Block>> {
         if let Message::Accept(accept) = self { accept.blocks.iter().collect() } else { Vec::new() }
     }
@@ -103,7 +102,7 @@ impl<B> Message<B> {
         }
     }
 
-    /// Checks that its blocks form a chain of this instance.
+    /// Checks that the message's blocks form a chain and belong to this instance.
     pub(crate) fn verify(&self, instance: &Instance) -> Result<(), Rejected> {
         let Message::Accept(accept) = self else { return Ok(()) };
         check_chain(instance, accept.parent, accept.blocks.iter())
@@ -127,7 +126,7 @@ pub(crate) fn check_chain<'a>(
 }
 
 impl Point {
-    /// The point of a block.
+    /// The height and ID of a block.
     pub fn of(block: &Block) -> Point {
         Point { height: block.header.height, id: block.id() }
     }

@@ -1,8 +1,8 @@
 //! Replication under ballots: the normal case that Paxos and primary-backup share.
 //!
-//! It is phase two of Paxos over a chain of blocks. The engines differ in how a member comes to lead a ballot, and in the
-//! quorum: a majority under Paxos, and every member of the view under primary-backup. Lamport, Malkhi and Zhou show this
-//! kinship in "Vertical Paxos and Primary-Backup Replication" (PODC 2009).
+//! It is phase two of Paxos over a chain of blocks. The engines differ in how a member comes to lead a ballot, and in
+//! the quorum: a majority under Paxos, and every member of the view under primary-backup. Lamport, Malkhi and Zhou show
+//! this kinship in "Vertical Paxos and Primary-Backup Replication" (PODC 2009).
 //!
 //! ```text
 //! leader     Accept     blocks under its ballot; the leader writes its own copy in parallel
@@ -10,11 +10,11 @@
 //! leader     Chosen     the new chosen height, once a quorum has accepted it
 //! ```
 //!
-//! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's header has tag 0 and its ballot is stored beside it, so a
-//! later ballot proposes the same block again.
+//! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's header has tag 0 and its ballot is stored beside
+//! it, so a later ballot proposes the same block again.
 //!
-//! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under the same
-//! ballot. Accepting a sibling drops the old block's descendants, which can no longer be chosen.
+//! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under
+//! the same ballot. Accepting a sibling drops the old block's descendants, which can no longer be chosen.
 //!
 //! | File | Contents |
 //! |---|---|
@@ -45,17 +45,17 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use witan_types::{BlockId, Header, Height, ValidatorIndex};
 
-/// The number of blocks that a leader proposes above the chosen ones.
+/// The maximum number of blocks that a leader proposes above the chosen height.
 pub const IN_FLIGHT: Height = 4;
 
-/// What a message revealed, for the engine's own protocol.
+/// The result of handling a message, for the engine's leader election or failure detection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Heard<B> {
-    /// The sender leads the promised ballot. `lacks_chosen` if this member does not hold all that it calls chosen.
+    /// The sender leads the promised ballot. `lacks_chosen` is true if the local log ends below its chosen height.
     Leader {
         lacks_chosen: bool,
     },
-    /// A follower answered. `keeps_up` if it has advanced or holds the leader's whole log.
+    /// A follower replied. `keeps_up` is true if it has advanced or holds the leader's whole log.
     Follower {
         keeps_up: bool,
     },
@@ -118,7 +118,7 @@ where
         }
     }
 
-    /// Starts to lead the promised ballot, and proposes the whole log above the chosen height under it.
+    /// Becomes the leader of the promised ballot, and proposes all blocks above the chosen height again.
     pub(crate) fn lead(&mut self, followers: impl Iterator<Item = ValidatorIndex>, quorum: usize) {
         self.acceptor.accept_up_to(self.acceptor.last().height);
         let quorum = quorum.saturating_sub(self.planted.is(PlantedFault::SmallQuorum).into()).max(1);
@@ -127,7 +127,8 @@ where
     }
 
     pub(crate) fn step_down(&mut self) {
-        (self.leader, self.wanted) = (None, None);
+        self.leader = None;
+        self.wanted = None;
     }
 
     pub(crate) fn leader(&self) -> Option<&Leader> {
@@ -140,7 +141,7 @@ where
         followers.into_iter().for_each(|follower| self.heartbeat_to(follower));
     }
 
-    /// A heartbeat waits for this member's records, so a leader whose disk hangs falls silent.
+    /// Queues a heartbeat behind this member's disk writes, so that a leader with a stalled disk falls silent.
     pub(crate) fn heartbeat_to(&mut self, follower: ValidatorIndex) {
         let heartbeat = self.leader.as_mut().and_then(|leader| leader.heartbeat(follower, &self.acceptor));
         heartbeat.into_iter().for_each(|message| self.send(follower, message));
@@ -227,7 +228,7 @@ where
         is_held
     }
 
-    /// Whether anything waits to be chosen.
+    /// Whether the host has pending work, or any block is not yet chosen.
     pub(crate) fn has_work(&self) -> bool {
         self.pending || !self.inbox.is_empty() || self.acceptor.last().height > self.acceptor.chosen()
     }
@@ -245,9 +246,9 @@ where
         }
     }
 
-    /// Ends a step: accepts, decides and replicates what it allows, and asks for a payload if `may_propose`.
+    /// Ends a step: accepts, replicates and decides as far as possible, and asks for a payload if `may_propose`.
     pub(crate) fn settle(&mut self, may_propose: bool) {
-        self.take_in();
+        self.accept_waiting();
         self.replicate();
         let chosen = self.acceptor.chosen();
         let decided = self.acceptor.chain().from(self.emitted.saturating_add(1));
@@ -270,7 +271,7 @@ where
     }
 
     /// Accepts the received blocks that are valid or chosen, and answers their sender.
-    fn take_in(&mut self) {
+    fn accept_waiting(&mut self) {
         let (ready, unchecked) = self.inbox.take(self.acceptor.agreed(), |point| self.acceptor.holds(point));
         self.out.validate.extend(unchecked);
         let is_answer_due = std::mem::take(&mut self.is_answer_due) || !ready.is_empty();
@@ -284,11 +285,14 @@ where
     fn replicate(&mut self) {
         let Some(leader) = &mut self.leader else { return };
         self.acceptor.choose(leader.chosen(self.acceptor.durably_accepted()));
-        // Blocks need not wait for the leader's fsync, but its ballot must be durable: it could otherwise be used twice.
+        // Blocks need not wait for the leader's fsync, but its ballot must be durable, or a restart could reuse it.
         let queue =
             if self.acceptor.is_promise_durable() { &mut self.out.at_once } else { &mut self.out.send };
         queue.extend(
-            leader.news(&self.acceptor).into_iter().map(|(to, message)| (To::One(to), message.into())),
+            leader
+                .next_messages(&self.acceptor)
+                .into_iter()
+                .map(|(to, message)| (To::One(to), message.into())),
         );
     }
 }

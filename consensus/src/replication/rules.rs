@@ -12,7 +12,7 @@ pub fn chosen(accepted: &[Height], quorum: usize) -> Option<Height> {
     crate::raft::rules::held_by_quorum(accepted, quorum)
 }
 
-/// Completes the ballots of an acceptor's chain, lowest block first: accepting a block accepted its ancestors too.
+/// Raises each ballot, given in height order, to the highest one after it: accepting a block accepts its ancestors too.
 pub fn inherit_ballots<B: Ord + Copy>(ballots: &mut [B]) {
     let mut highest = None;
     for ballot in ballots.iter_mut().rev() {

@@ -7,7 +7,7 @@ fn end(term: Term, height: Height) -> End {
 }
 
 #[test]
-fn of_two_logs_the_one_of_the_later_term_is_ahead_and_else_the_longer() {
+fn logs_compare_by_last_term_and_then_by_height() {
     assert!(is_up_to_date(end(3, 1), end(2, 9)));
     assert!(is_up_to_date(end(2, 9), end(2, 9)));
     assert!(!is_up_to_date(end(2, 8), end(2, 9)));
@@ -15,7 +15,7 @@ fn of_two_logs_the_one_of_the_later_term_is_ahead_and_else_the_longer() {
 }
 
 #[test]
-fn a_member_votes_once_a_term_and_repeats_itself_if_asked() {
+fn a_member_votes_for_one_candidate_per_term_and_may_repeat_that_vote() {
     let (me, other) = (ValidatorIndex(1), ValidatorIndex(2));
     let ballot = Ballot { term: 4, vote: Some(me) };
     assert!(may_vote(ballot, end(1, 1), 4, me, end(1, 1)));
@@ -26,7 +26,7 @@ fn a_member_votes_once_a_term_and_repeats_itself_if_asked() {
 }
 
 #[test]
-fn nobody_is_encouraged_while_a_leader_is_heard() {
+fn a_pre_vote_requires_no_live_leader_a_later_term_and_an_up_to_date_log() {
     let ballot = Ballot { term: 4, vote: None };
     assert!(would_vote(ballot, end(1, 1), false, 5, end(1, 1)));
     assert!(!would_vote(ballot, end(1, 1), true, 5, end(1, 1)));
@@ -35,7 +35,7 @@ fn nobody_is_encouraged_while_a_leader_is_heard() {
 }
 
 #[test]
-fn a_quorum_holds_what_as_many_members_match() {
+fn the_quorum_height_is_the_highest_that_a_quorum_has_matched() {
     assert_eq!(held_by_quorum(&[5, 3, 9], 2), Some(5));
     assert_eq!(held_by_quorum(&[5, 3, 9, 1], 3), Some(3));
     assert_eq!(held_by_quorum(&[7], 1), Some(7));
@@ -45,7 +45,7 @@ fn a_quorum_holds_what_as_many_members_match() {
 
 proptest! {
     #[test]
-    fn what_a_quorum_holds_is_the_highest_that_as_many_hold(
+    fn the_quorum_height_agrees_with_a_naive_search(
         matched in proptest::collection::vec(0_u64..12, 0..9),
         quorum in 1_usize..9,
     ) {
@@ -55,15 +55,15 @@ proptest! {
     }
 
     #[test]
-    fn a_member_that_acks_more_takes_nothing_back(
+    fn a_higher_acknowledgement_never_lowers_the_quorum_height(
         mut matched in proptest::collection::vec(0_u64..12, 1..9),
         quorum in 1_usize..9,
         who: prop::sample::Index,
         more in 0_u64..12,
     ) {
         let before = held_by_quorum(&matched, quorum);
-        let place = who.index(matched.len());
-        matched[place] += more;
+        let position = who.index(matched.len());
+        matched[position] += more;
         prop_assert!(held_by_quorum(&matched, quorum) >= before);
     }
 
@@ -110,7 +110,7 @@ fn only_an_entry_of_the_leaders_own_term_is_committed_by_counting() {
 }
 
 #[test]
-fn what_is_committed_is_never_replaced() {
+fn committed_entries_are_never_replaced() {
     assert!(may_replace(8, 7));
     assert!(!may_replace(7, 7));
     assert!(!may_replace(1, 7));
