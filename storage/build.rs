@@ -1,4 +1,5 @@
-//! Links the RocksDB that `scripts/install/rocksdb.py` provides for this profile. Without one, its crate compiles it.
+//! Links the RocksDB library that `scripts/install/rocksdb.py` provides for this profile. If no library is configured,
+//! `librocksdb-sys` compiles RocksDB itself.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! How fast this machine's disk is under the storage: `cargo run --release -p witan-storage --example storage_speed`,
-//! with `-- --load` only the load of many overwrites, and with a number behind it of so many blocks.
+//! Benchmarks the storage on this machine's disk: `cargo run --release -p witan-storage --example storage_speed`.
+//! Append `-- --load [blocks]` to run only the overwrite workload.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "an example")]
 
@@ -18,7 +18,7 @@ use witan_types::{
     PublicKey, Signature, SignedTransaction, Transaction, ValidatorIndex, sha256,
 };
 
-/// As in a node.
+/// The allocator that the node uses.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -28,29 +28,29 @@ const BLOCKS: Height = 200;
 const APPENDS: u64 = 3000;
 const RECORD_BYTES: usize = 300;
 const GROUP: GroupId = GroupId(1);
-/// Who signs, in turn.
+/// The number of accounts that take turns signing.
 const SIGNERS: u32 = 500;
 
-/// The load of many overwrites: transactions of 256 bytes that put one of so many keys each.
+/// The overwrite workload: 256-byte transactions, each of which puts one of `LOAD_KEYS` keys.
 const LOAD_BLOCKS: Height = 1_600;
 const LOAD_TRANSACTIONS: u32 = 500;
 const LOAD_KEYS: u64 = 100_000;
 const LOAD_VALUE_BYTES: usize = 85;
 const LOAD_SIGNERS: u32 = 100;
-/// So many blocks bring an idle one of the root group, whose keys lie before all others.
+/// The number of shard blocks per empty block of the root group, whose keys sort before all others.
 const ROOT_EVERY: Height = 10;
-/// Blocks that are made at once: their making is not counted.
+/// The number of blocks generated at a time. Generation is not measured.
 const LOAD_BLOCKS_AT_ONCE: Height = 20;
 
 fn main() {
     let mut arguments = std::env::args().skip_while(|argument| argument != "--load");
     if arguments.next().is_none() {
-        once_each();
+        measure_unique_keys();
     }
     load(arguments.next().map_or(LOAD_BLOCKS, |blocks| blocks.parse().unwrap()));
 }
 
-fn once_each() {
+fn measure_unique_keys() {
     let dir = tempfile::tempdir_in(".").unwrap();
     let storage = Storage::open(dir.path(), Options::default()).unwrap();
 
@@ -89,14 +89,14 @@ fn once_each() {
     let found = keys.filter(|(key, _)| ledger.entry(key).is_some()).count();
     println!("{:.0} entries read a second", found as f64 / start.elapsed().as_secs_f64());
 
-    // Opening writes what the log still holds into sorted files.
+    // Reopening flushes the write-ahead log to table files.
     drop((ledger, log, storage));
     drop(Storage::open(dir.path(), Options::default()).unwrap());
     println!("{:.0} bytes on disk a transaction", ledger_bytes(dir.path()) as f64 / transactions);
 }
 
-/// Commits the load on a thread of its own, and tells what it costs: the time of every thread counts but of the one that
-/// makes the blocks, until the disk's own threads rest.
+/// Commits the overwrite workload on a writer thread, and prints its cost. CPU time is counted until RocksDB's
+/// background threads are idle, and excludes the main thread, which generates the blocks.
 fn load(blocks: Height) {
     let dir = tempfile::tempdir_in(".").unwrap();
     let storage = Storage::open(dir.path(), Options::default()).unwrap();
@@ -138,7 +138,7 @@ fn load(blocks: Height) {
         drop(send);
         writer.join().unwrap()
     });
-    // The writing thread has ended, and its time is not among the others' any more.
+    // The writer thread has exited, so this total excludes its time.
     let rest = others_cpu_seconds_at_rest();
     let transactions = blocks as f64 * f64::from(LOAD_TRANSACTIONS);
     let micros = |seconds: f64| seconds * 1e6 / transactions;
@@ -166,7 +166,7 @@ fn load(blocks: Height) {
     println!("{:.0} bytes on disk a transaction", ledger_bytes(dir.path()) as f64 / transactions);
 }
 
-/// [`others_cpu_seconds`] once the disk's own threads rest.
+/// Waits until RocksDB's background threads are idle, and returns [`others_cpu_seconds`].
 fn others_cpu_seconds_at_rest() -> f64 {
     let mut before = others_cpu_seconds();
     loop {
@@ -179,7 +179,7 @@ fn others_cpu_seconds_at_rest() -> f64 {
     }
 }
 
-/// What reads take on the ledger that the load left.
+/// Times reads of the ledger that the overwrite workload produced.
 fn load_reads(ledger: &LedgerStore, receipts: &[Receipt], tip: Height) {
     let timed = |what: &str, count: u64, read: &mut dyn FnMut(u64) -> usize| {
         let start = Instant::now();
@@ -239,7 +239,7 @@ fn resident_bytes() -> u64 {
     pages.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4096
 }
 
-/// What this process wrote to files: logs, flushes and compactions.
+/// The bytes that this process has written: write-ahead logs, flushes and compactions.
 fn written_bytes() -> u64 {
     let counts = fs::read_to_string("/proc/self/io").unwrap();
     counts.lines().find_map(|line| line.strip_prefix("wchar: ")).unwrap().parse().unwrap()
@@ -256,7 +256,7 @@ fn own_cpu_seconds() -> f64 {
     cpu_seconds(own.file_name().unwrap().to_str().unwrap())
 }
 
-/// The processor time of all threads that live but the first.
+/// The processor time of all live threads except the main thread.
 fn others_cpu_seconds() -> f64 {
     let threads = fs::read_dir("/proc/self/task").unwrap().map(|thread| thread.unwrap().file_name());
     let first = std::process::id().to_string();
@@ -270,7 +270,7 @@ fn signer(number: u32) -> Account {
     Account(PublicKey(sha256(&[&number.to_be_bytes()]).0))
 }
 
-/// One of the keys of the load, 14 bytes long.
+/// A 14-byte key of the overwrite workload.
 fn load_key(number: u64) -> Key {
     Key(format!("{:014}", number % LOAD_KEYS).into_bytes())
 }
@@ -299,7 +299,7 @@ fn signed(signer: Account, salt: u64, hash: Hash, op: Op) -> SignedTransaction {
     SignedTransaction { transaction, signature }
 }
 
-/// New random keys each: the worst case for the disk.
+/// A block that writes only new random keys, which is the worst case for the disk.
 fn commit(height: Height) -> BlockCommit {
     let hash = |index: u32| sha256(&[&height.to_be_bytes(), &index.to_be_bytes()]);
     let value = |index| hash(index).0.iter().copied().cycle().take(VALUE_BYTES).collect::<Vec<u8>>();

@@ -7,15 +7,15 @@ use witan_ledger::{PROOF_WINDOW, ProofWindow, SLOTS, StateProof, StateTrees, Sto
 use witan_storage::{Options, Storage};
 use witan_types::{GroupId, Hash, Key, sha256};
 
-/// As in a node: how memory is given back and taken again is a good part of what a tree takes.
+/// The allocator that the node uses. Allocation is a large part of the tree's cost.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Blocks until as many are kept as ever will be.
+/// The number of blocks that fill the proof window.
 const FIRST_ROUNDS: usize = PROOF_WINDOW;
-/// Blocks after that, each of which lets the oldest go.
+/// The number of steady-state blocks, each of which evicts the oldest block from the window.
 const ROUNDS: usize = 300;
-/// The most keys of which proofs are made.
+/// The maximum number of keys to prove.
 const MAX_PROOFS: usize = 10_000;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -47,13 +47,13 @@ fn key(number: usize) -> Key {
     Key(format!("account/{number:08}/record").into_bytes())
 }
 
-/// What stands at a key after a round.
+/// The entry hash written in a round.
 fn value(round: usize) -> Hash {
     sha256(&[&round.to_le_bytes()])
 }
 
 fn built(mut tree: Tree, count: usize) -> Tree {
-    /// So that not all keys stand in memory beside the tree.
+    /// Keys are inserted in batches, so that they are never all in memory alongside the tree.
     const AT_ONCE: usize = 10_000;
     for from in (0..count).step_by(AT_ONCE) {
         let keys: Vec<Key> = (from..count.min(from + AT_ONCE)).map(key).collect();
@@ -62,7 +62,7 @@ fn built(mut tree: Tree, count: usize) -> Tree {
     tree
 }
 
-/// Of one changed key.
+/// The cost per changed key.
 struct Cost {
     micros: f64,
     bytes: f64,
@@ -102,8 +102,8 @@ fn prove_and_verify(mut trees: StateTrees, count: usize) {
     println!("{micros:.2} us to verify a proof; {verified} of {count} verify");
 }
 
-/// Microseconds that this process has been on a processor, from the first field of /proc/self/schedstat: a busy machine
-/// does not change it. 0 where there is no such file.
+/// The CPU time of this process in microseconds, which excludes waiting on a busy machine. It is the first field of
+/// `/proc/self/schedstat`, or 0 if that file is missing.
 fn cpu_micros() -> f64 {
     let schedstat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     let nanoseconds = schedstat.split(' ').next().and_then(|text| text.parse::<f64>().ok());
@@ -115,7 +115,7 @@ fn ratio(bytes: usize, count: usize) -> f64 {
     bytes as f64 / count as f64
 }
 
-/// Resident memory of this process, from the second field of /proc/self/statm (pages of 4 KiB); 0 where there is none.
+/// The resident memory of this process: the second field of `/proc/self/statm` (4 KiB pages), or 0 if unavailable.
 fn resident_bytes() -> usize {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     statm.split(' ').nth(1).and_then(|pages| pages.parse::<usize>().ok()).unwrap_or(0) * 4096

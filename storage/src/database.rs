@@ -18,7 +18,7 @@ use witan_types::{ChainId, GroupId};
 /// The ledger's folder in a data directory.
 pub(crate) const FOLDER: &str = "ledger";
 
-/// The ledgers of all groups. While it or a handle from it lives, no other process can open them.
+/// The ledgers of all groups. No other process can open them while this value or any of its handles exists.
 #[derive(Clone)]
 pub struct LedgerDb {
     pub(crate) instance: Arc<Instance>,
@@ -36,7 +36,7 @@ impl LedgerDb {
     /// Opens or creates the ledger database of `chain` in the data directory `dir`.
     ///
     /// # Errors
-    /// As for [`Storage::open`](crate::Storage::open), or if it belongs to another chain.
+    /// As for [`Storage::open`](crate::Storage::open), or if the database belongs to another chain.
     pub fn open(dir: &Path, chain: ChainId, options: Options) -> Result<LedgerDb, StorageError> {
         LedgerDb::open_folder(&dir.join(FOLDER), chain, options)
     }
@@ -60,7 +60,7 @@ impl LedgerDb {
         Instance::inspect(folder, Role::Ledger, &families::FAMILIES, formats)
     }
 
-    /// Wraps an instance, unless it lacks recent blocks.
+    /// Wraps an instance, after checking that no recent block is missing.
     pub(crate) fn checked(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
         ledger::refuse_gaps(&instance)?;
         let on_failure = Arc::clone(&options.on_failure);

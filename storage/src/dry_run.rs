@@ -17,12 +17,12 @@ use witan_types::{ChainId, GroupId};
 /// Checks the consensus log of a stopped node.
 ///
 /// # Errors
-/// As [`Storage::open`](crate::Storage::open), or if it belongs to another chain.
+/// As [`Storage::open`](crate::Storage::open), or if the database belongs to another chain.
 pub fn check_log(dir: &Path, chain: ChainId) -> Result<(), StorageError> {
     let folder = dir.join("consensus");
     Instance::inspect(&folder, Role::Consensus, &log::FAMILIES, &formats::CONSENSUS)?;
     match Instance::open_read_only(&folder, Role::Consensus, &log::FAMILIES, chain) {
-        // A start cuts the torn record off.
+        // Startup would truncate the torn record.
         Err(StorageError::Corrupt { .. }) if torn::has_torn_end(&folder)? => Ok(()),
         opened => opened.map(drop),
     }
@@ -41,7 +41,8 @@ pub fn is_restoring(dir: &Path) -> bool {
     switch::is_switching(&dir.join(database::FOLDER))
 }
 
-/// Checks the ledger, and returns the root group for reading its entries, unless a start would find that group empty.
+/// Checks the ledger. Returns the root group's store for reading, or `None` if the database does not exist yet or
+/// startup would delete that group's incomplete install.
 ///
 /// # Errors
 /// As [`LedgerDb::open`]. A running node can cause a transient error by deleting a file during the check.

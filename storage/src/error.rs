@@ -1,18 +1,18 @@
-//! What can go wrong with the disk: each error names the path, what happened and the next step.
+//! Storage errors. Each message names the path, the failure and the next step.
 
 use rocksdb::ErrorKind;
 use std::path::{Path, PathBuf};
 use witan_types::{ChainId, GroupId, Height};
 
-/// Why the storage can't do what it was asked.
+/// A failure of a storage operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StorageError {
-    /// The disk (or its quota) is full. What was written before stays; a validator stops voting.
+    /// The disk or its quota is full. Earlier writes are intact, and a validator stops voting.
     #[error("the disk of {} is full ({reason}); free some space and start the node again", path.display())]
     Full {
-        /// What was being written.
+        /// The file or directory being written.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error message.
         reason: String,
     },
     /// Another process (or another part of this one) has the data directory open.
@@ -22,17 +22,17 @@ pub enum StorageError {
         /// The directory.
         dir: PathBuf,
     },
-    /// What is on disk is not what was written.
+    /// Stored data is damaged or missing.
     #[error("{} is corrupt: {reason}; {next_step}", path.display())]
     Corrupt {
         /// The file, or the directory if RocksDB does not name the file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the damage.
         reason: String,
-        /// What the operator can do.
+        /// Advice for the operator.
         next_step: &'static str,
     },
-    /// A validator's consensus log that was copied here.
+    /// A validator's consensus log or a signer's state is a copy, and so may lack recent votes.
     #[error("{} is a copy, so this validator could contradict votes that it has signed since the copy was made. If \
      the folder was only moved and no node has run since, delete the file ORIGINAL in it and start again. \
      If it comes from a backup, move the folder away: the node then runs as a non-voting observer", folder.display())]
@@ -46,7 +46,7 @@ pub enum StorageError {
     OtherChain {
         /// The directory.
         dir: PathBuf,
-        /// Whose data it holds.
+        /// The chain whose data the directory holds.
         found: ChainId,
         /// The chain that the node was started for.
         expected: ChainId,
@@ -57,7 +57,7 @@ pub enum StorageError {
     NewerFormat {
         /// The directory.
         dir: PathBuf,
-        /// What this version does not know.
+        /// The unknown format or column family.
         found: String,
         /// The newest format this version reads.
         known: u32,
@@ -71,32 +71,32 @@ pub enum StorageError {
         /// The oldest format this version reads or migrates.
         known: u32,
     },
-    /// A commit that does not follow the newest block: a mistake of the caller. Nothing of that block was written.
+    /// The caller passed an invalid height, such as a block that does not follow the tip. That write had no effect.
     #[error("group {group} expects height {expected} next, got {got}; this is a bug, please report it")]
     OutOfOrder {
         /// The group.
         group: GroupId,
-        /// The only height that may come now (for a seal: the highest).
+        /// The next height for a block, the highest valid height for a seal, or the lowest for a rewind.
         expected: Height,
         /// The height given.
         got: Height,
     },
-    /// The system refused: a permission, a broken disk.
+    /// Any other I/O failure, such as a denied permission or a broken disk.
     #[error("{}: {reason}; check the disk and the permissions of the data directory, then start the node again",
         path.display())]
     Io {
-        /// What was being read or written.
+        /// The file or directory being read or written.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error message.
         reason: String,
     },
 }
 
-/// What the two systems below say when there is no room left.
+/// The phrases with which the operating system and RocksDB report a full disk.
 const FULL: [&str; 4] = ["No space left on device", "Disk quota exceeded", "NoSpace", "Space limit reached"];
 
 impl StorageError {
-    /// Reads an error of the instance in `dir`. RocksDB gives text alone, so the text is what there is to go by.
+    /// Converts an error of the instance in `dir`. It matches on the message, because RocksDB errors carry only text.
     pub(crate) fn from_rocksdb(error: &rocksdb::Error, dir: &Path, next_step: &'static str) -> StorageError {
         let (kind, reason) = (error.kind(), error.as_ref().to_owned());
         if FULL.iter().any(|sign| reason.contains(sign)) {
@@ -116,7 +116,7 @@ impl StorageError {
         }
     }
 
-    /// Reads an error of the standard library about `path`.
+    /// Converts an I/O error on `path`.
     pub(crate) fn from_io(error: &std::io::Error, path: &Path) -> StorageError {
         let (path, reason) = (path.to_path_buf(), error.to_string());
         match error.kind() {

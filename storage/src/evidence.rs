@@ -1,4 +1,4 @@
-//! Evidence of lies that this node saw: kept beside the consensus records, durably, and never more than so much of it.
+//! Durable, bounded storage of equivocation evidence in the consensus log's database.
 
 use crate::error::StorageError;
 use crate::instance::Instance;
@@ -8,19 +8,19 @@ use rocksdb::WriteBatch;
 use witan_types::codec::bounded_bytes;
 use witan_types::{Epoch, GroupId, PublicKey, Signature, ValidatorIndex, Wire};
 
-/// By group, epoch, validator and kind of lie.
+/// The column family of evidence, keyed by group, epoch, validator and kind of conflict.
 pub(crate) const EVIDENCE: &str = "evidence";
 
-/// The most evidence that is kept against one validator in one group and epoch: one of each kind of lie, the first seen.
+/// The maximum number of evidence records per validator, group and epoch. Only the first of each kind is kept.
 pub const MAX_EVIDENCE_OF_ONE: usize = 8;
-/// The most evidence that is kept in all; what comes later is counted and logged alone.
+/// The maximum total number of evidence records. Later evidence is only counted and logged.
 pub const MAX_EVIDENCE: usize = 1_024;
-/// The longest name of a kind of lie, in bytes.
+/// The maximum length of a conflict's name, in bytes.
 const MAX_CONFLICT_BYTES: usize = 128;
-/// The longest signed message that is kept, in bytes. What engines sign names blocks by their hashes, and is far shorter.
+/// The maximum length of a stored signed message, in bytes. Real messages name blocks by hash, and are far shorter.
 pub const MAX_EVIDENCE_MESSAGE_BYTES: usize = 64 * 1024;
 
-/// What a validator signed.
+/// A message with a validator's signature.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SignedMessage {
     /// The whole signed bytes, domain included.
@@ -30,37 +30,37 @@ pub struct SignedMessage {
     pub signature: Signature,
 }
 
-/// Two messages that no honest validator signs both of. With the key they can be checked by anyone, at any time.
+/// Two conflicting messages that an honest validator would never both sign. Anyone can verify them with `key`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StoredEvidence {
-    /// In which group.
+    /// The group in which the messages were signed.
     pub group: GroupId,
-    /// In which epoch.
+    /// The epoch in which the messages were signed.
     pub epoch: Epoch,
-    /// Who signed both: its place in the group's committee.
+    /// The signer's index in the group's committee.
     pub validator: ValidatorIndex,
-    /// What kind of conflict, such as "two votes in a round".
+    /// The kind of conflict, such as "two votes in a round".
     pub conflict: String,
-    /// Its key.
+    /// The signer's public key.
     pub key: PublicKey,
     /// The first message.
     pub first: SignedMessage,
-    /// The second.
+    /// The message that conflicts with the first.
     pub second: SignedMessage,
-    /// When this node saw the second, by its own clock; Unix milliseconds.
+    /// The time at which this node saw the second message, in Unix milliseconds by its own clock.
     pub seen_ms: u64,
 }
 
-/// Names one piece of evidence: they are listed in this order.
+/// The key of an evidence record. Records are listed in key order.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct EvidencePlace {
-    /// In which group.
+    /// The group in which the validator equivocated.
     pub group: GroupId,
-    /// In which epoch.
+    /// The epoch in which the validator equivocated.
     pub epoch: Epoch,
-    /// Against whom.
+    /// The validator's index in the group's committee.
     pub validator: ValidatorIndex,
-    /// What kind of conflict.
+    /// The kind of conflict.
     pub conflict: String,
 }
 
@@ -81,16 +81,16 @@ fn decode_key(bytes: &[u8]) -> Option<EvidencePlace> {
     })
 }
 
-/// What its key does not say.
+/// The fields of an evidence record that are not in its database key.
 #[derive(BorshSerialize, BorshDeserialize)]
-struct Kept {
+struct EvidenceValue {
     key: PublicKey,
     first: SignedMessage,
     second: SignedMessage,
     seen_ms: u64,
 }
 
-impl Wire for Kept {
+impl Wire for EvidenceValue {
     const MAX_BYTES: usize = 2 * (MAX_EVIDENCE_MESSAGE_BYTES + 128) + 64;
 }
 
@@ -106,7 +106,7 @@ impl StoredEvidence {
     }
 }
 
-/// Adds evidence to a batch: the first of each kind against each validator, as long as there is room.
+/// Adds evidence to a batch. Skips records that are oversized, have a known key, or would exceed a count limit.
 pub(crate) fn put(
     instance: &Instance,
     batch: &mut WriteBatch,
@@ -127,14 +127,14 @@ pub(crate) fn put(
             continue;
         }
         let StoredEvidence { key, first, second, seen_ms, .. } = evidence;
-        let kept = Kept { key, first, second, seen_ms };
-        batch.put_cf(instance.family(EVIDENCE), encode_key(&place), kept.encode());
+        let stored = EvidenceValue { key, first, second, seen_ms };
+        batch.put_cf(instance.family(EVIDENCE), encode_key(&place), stored.encode());
         known.push(place);
     }
     Ok(())
 }
 
-/// At most `limit` pieces, in order of their places, from this one on.
+/// Reads up to `limit` records in key order, starting at `from`.
 pub(crate) fn read(
     instance: &Instance,
     from: Option<&EvidencePlace>,
@@ -147,9 +147,10 @@ pub(crate) fn read(
         && let Some((key, value)) = iterator.item()
     {
         let place = decode_key(key).ok_or_else(|| instance.malformed("evidence key"))?;
-        let kept = Kept::decode(value).map_err(|error| instance.undecodable("evidence record", &error))?;
+        let stored =
+            EvidenceValue::decode(value).map_err(|error| instance.undecodable("evidence record", &error))?;
         let EvidencePlace { group, epoch, validator, conflict } = place;
-        let Kept { key, first, second, seen_ms } = kept;
+        let EvidenceValue { key, first, second, seen_ms } = stored;
         found.push(StoredEvidence { group, epoch, validator, conflict, key, first, second, seen_ms });
         iterator.next();
     }

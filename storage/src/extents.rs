@@ -58,7 +58,7 @@ impl Extents {
         self.used.entry(offset).and_modify(|(_, references)| *references += 1);
     }
 
-    /// Drops a reference, and frees the extent with the last one.
+    /// Drops a reference, and frees the extent if no reference remains.
     pub(crate) fn release(&mut self, offset: u32) {
         let Some((length, references)) = self.used.get_mut(&offset) else { return };
         *references -= 1;

@@ -1,23 +1,23 @@
 //! The column families of the ledger, and the access patterns by which families are tuned.
 
-/// What a column family holds, as far as it matters for tuning.
+/// The access pattern of a column family, which determines its tuning.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// Written and read in order, and deleted soon.
     Log,
-    /// Looked up by whole key for every block; as much as there is now.
+    /// Point lookups for every block. Grows with the current state, not with the chain.
     State,
-    /// Looked up by whole key.
+    /// Point lookups. Grows with the chain.
     Lookup,
-    /// Small values, read from a key on.
+    /// Small values, read by range scans.
     Order,
-    /// Large values that come in the order of their keys, compressed already.
+    /// Large, already compressed values, written in key order.
     Sequence,
-    /// A little.
+    /// A low volume of data.
     Small,
 }
 
-/// One column family: its name and what it holds.
+/// A column family's name and access pattern.
 pub(crate) type Family = (&'static str, Shape);
 
 pub(crate) const FAMILIES: [Family; 11] = [
@@ -36,23 +36,23 @@ pub(crate) const FAMILIES: [Family; 11] = [
 
 /// Newest entry of each key or a reference to it, and the undo records of recent blocks' reserved keys.
 pub(crate) const STATE: &str = "state";
-/// By height: what each block changed, as items: a key, and its new entry unless it is gone, or what came to a list. Reserved keys are left out: nobody
-/// reads what a group remembered once.
+/// Each block's changes, keyed by height. An item is a key with its new entry, its deletion or a list delta. Reserved
+/// keys are omitted, because their history is never queried.
 pub(crate) const CHANGES: &str = "changes";
-/// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
-/// a live key's latest version remains, and the value is its entry itself.
+/// The history index: maps a key and an inverted height to an item of that block's changes. Below the floor, only a
+/// live key's latest version remains, with its entry stored inline.
 pub(crate) const HISTORY: &str = "history";
-/// By height, compressed, without the values that are among the changes. Below format 11, only large ones are left out.
+/// Compressed blocks by height, without the values that are in [`CHANGES`]. Formats below 11 omit only large values.
 pub(crate) const BLOCKS: &str = "blocks";
-/// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
+/// Each block's receipts, keyed by height. An item is the 32-byte signer followed by the receipt.
 pub(crate) const RECEIPTS: &str = "receipts";
-/// By transaction id: height, and which item of the block's receipts is its own.
+/// The transaction index: maps a transaction id to the height and location of its receipt.
 pub(crate) const TRANSACTIONS: &str = "transactions";
-/// By account and inverted height: which items of the block's receipts concern the account.
+/// The account index: maps an account and an inverted height to the locations of the account's receipts in that block.
 pub(crate) const ACCOUNTS: &str = "accounts";
-/// By height.
+/// Execution outcomes, keyed by height.
 pub(crate) const OUTCOMES: &str = "outcomes";
-/// By height.
+/// Seals, keyed by height.
 pub(crate) const SEALS: &str = "seals";
-/// By height.
+/// Block headers, keyed by height.
 pub(crate) const HEADERS: &str = "headers";

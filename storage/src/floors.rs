@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use witan_types::{GroupId, Height};
 
-/// Each group's floor, as far as it is known to be durable. A floor that a power failure could revert must not be here.
+/// Each group's durable floor: its lowest unpruned height. Never set a floor that a power failure could revert.
 #[derive(Clone, Default)]
 pub(crate) struct Floors(Arc<RwLock<BTreeMap<GroupId, Height>>>);
 
@@ -23,7 +23,7 @@ impl Floors {
     pub(crate) fn drops(&self, family: &str, key: &[u8], value: &[u8]) -> bool {
         let height = match family {
             TRANSACTIONS => value.first_chunk().copied().map(Height::from_be_bytes),
-            ACCOUNTS => keys::decode_listed(key),
+            ACCOUNTS => keys::decode_account_index(key),
             _ => return false,
         };
         let floors = self.0.read().unwrap_or_else(PoisonError::into_inner);

@@ -43,8 +43,8 @@ pub(crate) const FAILOVER_LEDGER: u32 = 8;
 pub(crate) const LEASE_LEDGER: u32 = 9;
 /// The format of a ledger whose blocks or state refer to large values among the changes.
 pub(crate) const SHARED_LEDGER: u32 = 10;
-/// The format of a ledger with a group that runs protocol version 6, or with gaps in its index of signers. Its new blocks
-/// are compact.
+/// The format of a ledger with a group that runs protocol version 6, or with gaps in its index of signers. Its new
+/// blocks are compact.
 pub(crate) const GENERATION_LEDGER: u32 = 11;
 /// The format of a ledger with a group that runs protocol version 7, or with one of that version's actions.
 pub(crate) const REPAIR_LEDGER: u32 = 12;
@@ -67,8 +67,8 @@ pub(crate) struct Formats {
 pub(crate) struct Step {
     /// The format that this step produces.
     pub(crate) format: u32,
-    /// Run in order. Empty if old data is valid as it is: opening then keeps the stored format number, so a downgrade stays
-    /// possible until a writer raises it in the batch that first uses the new format.
+    /// The rewrite passes, in order. Empty if old data stays valid. Opening then keeps the stored format number, so a
+    /// downgrade is possible until the first batch that uses the new format raises the number.
     pub(crate) passes: &'static [Pass],
 }
 
@@ -80,7 +80,8 @@ pub(crate) struct Pass {
 
 /// Adds the writes for one key and its value to the batch, which is committed exactly once.
 ///
-/// Reads of the instance do not see the pending batch. A key written ahead of the scan in the scanned family may be visited too.
+/// Reads of the instance do not see the pending batch. A key written ahead of the scan in the scanned family may be
+/// visited too.
 pub(crate) type Rewrite = fn(&Instance, &[u8], &[u8], &mut WriteBatch) -> Result<(), StorageError>;
 
 impl Formats {

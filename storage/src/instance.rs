@@ -1,4 +1,4 @@
-//! One RocksDB instance: opened with its checks, its errors turned into ours.
+//! A wrapper of one RocksDB instance, which validates it on opening and converts its errors to [`StorageError`].
 
 pub(crate) mod format;
 pub(crate) mod merges;
@@ -18,7 +18,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use witan_types::{ChainId, CodecError, Hash};
 
-/// Column families that the ledger had in its first format, and has no more.
+/// Column families that identify a ledger in an old, unreleased format.
 const RETIRED_FAMILIES: [&str; 3] = ["listed", "news", "block_ids"];
 
 const CHAIN_KEY: &[u8] = b"chain";
@@ -27,15 +27,15 @@ pub(crate) struct Instance {
     db: DB,
     dir: PathBuf,
     role: Role,
-    /// How single keys are read; made once, since most reads take hardly longer than that.
+    /// The options for point reads. They are reused, because creating them takes almost as long as most reads.
     plain_read: ReadOptions,
     floors: Floors,
     merge_limits: MergeLimits,
 }
 
 impl Instance {
-    /// Refuses an instance in `dir` that this version can neither read nor migrate, without writing. [`Instance::open`] would
-    /// flush the write-ahead log and create missing column families before it sees the format.
+    /// Refuses an instance in `dir` that this version can neither read nor migrate, without writing. [`Instance::open`]
+    /// would flush the write-ahead log and create missing column families before it sees the format.
     pub(crate) fn inspect(
         dir: &Path,
         role: Role,
@@ -47,9 +47,9 @@ impl Instance {
             return Ok(());
         }
         refuse_unknown_families(dir, role, families, formats)?;
-        // Before RocksDB reads the write-ahead log: its recovery can loop for ever on a damaged record header.
+        // Check before RocksDB reads the write-ahead log: its recovery can loop forever on a damaged record header.
         torn::refuse_damage(dir, role)?;
-        // Opening diagnoses whatever fails here, and checks the format again under the lock.
+        // Errors are ignored here: `Instance::open` diagnoses them, and checks the format again under the lock.
         let db = DB::open_for_read_only(&options::database(role), dir, false).ok();
         let found = db.and_then(|db| db.get(FORMAT_KEY).ok()??.try_into().ok());
         found.map_or(Ok(()), |found| formats.check(dir, u32::from_be_bytes(found)))
@@ -66,10 +66,10 @@ impl Instance {
         let formats = formats.into();
         fs::create_dir_all(dir).map_err(|error| StorageError::from_io(&error, dir))?;
         if !dir.join("CURRENT").exists() {
-            refuse_headless_data(dir, role)?;
+            refuse_data_without_current(dir, role)?;
         }
         let floors = Floors::default();
-        // A merge that was postponed for lack of space must not start before it is limited again.
+        // On a nearly full disk, compactions stay disabled until their size limits are in place.
         let room = fs4::available_space(dir).map_or(u64::MAX, |free| free / 4);
         let is_tight = role == Role::Ledger && bytes_under(dir) > room;
         let open = || {
@@ -91,7 +91,7 @@ impl Instance {
             floors,
             merge_limits: MergeLimits::default(),
         };
-        options::gather_values(&instance.db, families).map_err(|error| instance.error(&error))?;
+        options::defer_blob_files(&instance.db, families).map_err(|error| instance.error(&error))?;
         merges::limit(&instance, families, if is_tight { room } else { u64::MAX })?;
         if is_tight {
             for (name, _) in families {
@@ -119,11 +119,11 @@ impl Instance {
             return Ok(None);
         }
         if !dir.join("CURRENT").exists() {
-            return refuse_headless_data(dir, role).map(|()| None);
+            return refuse_data_without_current(dir, role).map(|()| None);
         }
         let failed = |error| name_damaged_log(StorageError::from_rocksdb(&error, dir, role.next_step()), dir);
         let (database, floors) = (options::database(role), Floors::default());
-        // Its creation was interrupted, so it is empty.
+        // Missing column families mean that creation was interrupted, so the instance is empty.
         if DB::list_cf(&database, dir).map_err(failed)?.len() < families.len() {
             return Ok(None);
         }
@@ -150,8 +150,8 @@ impl Instance {
         Ok(Some(u32::from_be_bytes(bytes.as_ref().try_into().map_err(|_| self.malformed("format"))?)))
     }
 
-    /// Raises the stored format to `format` with a batch that is the first to need it. The caller must hold a lock that
-    /// orders it against other raises until the batch is written.
+    /// Adds a write to `batch` that raises the stored format to `format`, if it is lower. Until the batch is written,
+    /// the caller must hold a lock that excludes other format changes.
     pub(crate) fn require_format(&self, batch: &mut WriteBatch, format: u32) -> Result<(), StorageError> {
         if self.format()? < Some(format) {
             batch.put(FORMAT_KEY, format.to_be_bytes());
@@ -159,7 +159,7 @@ impl Instance {
         Ok(())
     }
 
-    /// Marks a new instance as `chain`'s; refuses one that is another's.
+    /// Records `chain` in a new instance. Fails if the instance belongs to another chain.
     pub(crate) fn set_chain(&self, chain: ChainId) -> Result<(), StorageError> {
         let Some(bytes) = self.get("default", CHAIN_KEY)? else {
             let mut batch = WriteBatch::new();
@@ -191,7 +191,7 @@ impl Instance {
         self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
     }
 
-    /// Runs `change` while RocksDB can create no file, and `then` once it can. Returns the options in force.
+    /// Runs `change` while RocksDB cannot create files, and `then` afterwards. Returns the resulting options file.
     #[cfg(test)]
     pub(crate) fn options_after_failed(&self, change: impl FnOnce(), then: impl FnOnce()) -> String {
         let away = self.dir.with_extension("away");
@@ -219,7 +219,7 @@ impl Instance {
         &self.dir
     }
 
-    /// The database, for a snapshot.
+    /// The underlying RocksDB handle.
     pub(crate) fn db(&self) -> &DB {
         &self.db
     }
@@ -235,7 +235,7 @@ impl Instance {
             .map_err(|error| self.error(&error))
     }
 
-    /// Writes atomically; with `sync`, durably.
+    /// Writes a batch atomically, and fsyncs it if `sync` is true.
     pub(crate) fn write(&self, batch: WriteBatch, sync: bool) -> Result<(), StorageError> {
         let mut options = WriteOptions::default();
         options.set_sync(sync);
@@ -247,7 +247,7 @@ impl Instance {
         self.db.flush_wal(true).map_err(|error| self.error(&error))
     }
 
-    /// An iterator that ends before `end`; it sees the instance as it is now.
+    /// An iterator over a snapshot of the family, with the exclusive upper bound `end`.
     pub(crate) fn iterate(&self, family: &str, end: Option<Vec<u8>>) -> DBRawIterator<'_> {
         let mut options = ReadOptions::default();
         if let Some(end) = end {
@@ -256,7 +256,7 @@ impl Instance {
         self.db.raw_iterator_cf_opt(self.family(family), options)
     }
 
-    /// Why an iterator stopped: its end, or an error.
+    /// Returns the error that stopped an iterator, if any.
     pub(crate) fn finish(&self, iterator: &DBRawIterator<'_>) -> Result<(), StorageError> {
         iterator.status().map_err(|error| self.error(&error))
     }
@@ -265,7 +265,7 @@ impl Instance {
         StorageError::from_rocksdb(error, &self.dir, self.role.next_step())
     }
 
-    /// The error of stored bytes that don't decode, though their checksum holds.
+    /// The error for stored bytes that have a valid checksum but cannot be decoded.
     pub(crate) fn undecodable(&self, what: &str, error: &CodecError) -> StorageError {
         self.corrupt(format!("can't decode a stored {what} ({error})"))
     }
@@ -279,7 +279,7 @@ impl Instance {
     }
 }
 
-/// Opens a damaged instance without the record that a loss of power may have cut short.
+/// Retries opening after truncating a torn last record. Restores the record if opening still fails.
 fn open_without_torn_end(
     dir: &Path,
     open: impl Fn() -> Result<DB, StorageError>,
@@ -288,7 +288,7 @@ fn open_without_torn_end(
     open().or_else(|error| end.put_back().and(Err(error)))
 }
 
-/// A newer version may add column families; without them RocksDB would not open, and would not say why.
+/// Rejects the column families of other versions, on which RocksDB would fail to open without a useful message.
 fn refuse_unknown_families(
     dir: &Path,
     role: Role,
@@ -304,8 +304,8 @@ fn refuse_unknown_families(
     }
 }
 
-/// RocksDB takes a folder without the file `CURRENT` for a new one, and would start empty beside the data.
-fn refuse_headless_data(dir: &Path, role: Role) -> Result<(), StorageError> {
+/// Rejects data files in a folder that lacks `CURRENT`. RocksDB would ignore them and create an empty database.
+fn refuse_data_without_current(dir: &Path, role: Role) -> Result<(), StorageError> {
     let entries = fs::read_dir(dir).map_err(|error| StorageError::from_io(&error, dir))?;
     for entry in entries {
         let path = entry.map_err(|error| StorageError::from_io(&error, dir))?.path();
@@ -323,7 +323,7 @@ fn refuse_headless_data(dir: &Path, role: Role) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// RocksDB names a damaged sorted file, but not a damaged write-ahead log: when there is one, it must be that.
+/// Attributes corruption in an unnamed file to the write-ahead logs, because RocksDB does name damaged table files.
 fn name_damaged_log(error: StorageError, dir: &Path) -> StorageError {
     let StorageError::Corrupt { path, reason, next_step } = error else { return error };
     if path != dir {

@@ -1,4 +1,4 @@
-//! How keys are laid out: the group first, big-endian, so that each group is one range and numbers sort ascending.
+//! The layout of database keys. The group comes first, so that each group is one range. Numbers are big-endian.
 //!
 //! A history key is `group | escaped key | 00 00 | inverted height`. Escaping writes `00` as `00 FF`, so that the
 //! terminator `00 00` sorts below every continuation: state keys keep their order, and the versions of one key lie
@@ -8,7 +8,7 @@ use std::ops::Bound;
 use witan_types::{Account, Epoch, GroupId, Height, Key, TxId};
 
 const TERMINATOR: [u8; 2] = [0, 0];
-/// Above every version of a key, below every longer key.
+/// A suffix that sorts after every version of a key, and before every longer key.
 const PAST_TERMINATOR: [u8; 2] = [0, 1];
 const ESCAPED_ZERO: [u8; 2] = [0, 0xFF];
 const HEIGHT_BYTES: usize = size_of::<Height>();
@@ -23,7 +23,7 @@ pub(crate) fn join(group: GroupId, parts: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
-/// Builds one key after another in the same memory, for the many entries of a block.
+/// A reusable key buffer, which avoids an allocation for each entry of a block.
 #[derive(Default)]
 pub(crate) struct Buffer(Vec<u8>);
 
@@ -55,8 +55,8 @@ impl Buffer {
         &self.0
     }
 
-    /// The key of an account's entries in a block, which sorts newest first.
-    pub(crate) fn listed(&mut self, group: GroupId, account: &Account, height: Height) -> &[u8] {
+    /// See [`account_index`].
+    pub(crate) fn account_index(&mut self, group: GroupId, account: &Account, height: Height) -> &[u8] {
         let bytes = self.start(group);
         bytes.extend_from_slice(&account.0.0);
         bytes.extend_from_slice(&(!height).to_be_bytes());
@@ -64,15 +64,15 @@ impl Buffer {
     }
 }
 
-/// Builds a single key, of which `variable_bytes` are a user's.
-fn built(variable_bytes: usize, build: impl FnOnce(&mut Buffer) -> &[u8]) -> Vec<u8> {
+/// Builds a key in a new buffer, with capacity for a user key, account or transaction id of `variable_bytes`.
+fn build_key(variable_bytes: usize, build: impl FnOnce(&mut Buffer) -> &[u8]) -> Vec<u8> {
     let mut buffer =
         Buffer(Vec::with_capacity(GROUP_BYTES + variable_bytes + TERMINATOR.len() + HEIGHT_BYTES));
     build(&mut buffer);
     buffer.0
 }
 
-/// Where a group's range starts.
+/// The first key of a group's range.
 pub(crate) fn group_start(group: GroupId) -> Vec<u8> {
     join(group, &[])
 }
@@ -82,7 +82,7 @@ pub(crate) fn decode_group(bytes: &[u8]) -> Option<GroupId> {
     bytes.first_chunk().map(|group| GroupId(u32::from_be_bytes(*group)))
 }
 
-/// The first key past a group's range; `None` for the last group there can be.
+/// The first key past a group's range; `None` for the maximum group ID.
 pub(crate) fn group_end(group: GroupId) -> Option<Vec<u8>> {
     group.0.checked_add(1).map(|next| group_start(GroupId(next)))
 }
@@ -97,9 +97,9 @@ pub(crate) fn undo(group: GroupId, height: Height) -> Vec<u8> {
     join(GroupId(u32::MAX), &[&at_height(group, height)])
 }
 
-/// Of an entry of the newest state.
+/// The key of an entry in the current state.
 pub(crate) fn state(group: GroupId, key: &Key) -> Vec<u8> {
-    built(key.0.len(), |buffer| buffer.state(group, key))
+    build_key(key.0.len(), |buffer| buffer.state(group, key))
 }
 
 /// The state key inside [`state`]'s encoding.
@@ -107,7 +107,7 @@ pub(crate) fn decode_state(bytes: &[u8]) -> Option<Key> {
     bytes.get(GROUP_BYTES..).map(|key| Key(key.to_vec()))
 }
 
-/// Of what there is once for each block.
+/// The key of a per-block value, such as a header or seal.
 pub(crate) fn at_height(group: GroupId, height: Height) -> Vec<u8> {
     join(group, &[&height.to_be_bytes()])
 }
@@ -117,24 +117,24 @@ pub(crate) fn decode_height(bytes: &[u8]) -> Option<Height> {
     Some(Height::from_be_bytes(bytes.get(GROUP_BYTES..)?.try_into().ok()?))
 }
 
-/// Of a record of a block's items, by how many of them come before it.
+/// The key of a record of a block's items. `first` is the index of the record's first item.
 pub(crate) fn item(group: GroupId, height: Height, first: u32) -> Vec<u8> {
     join(group, &[&height.to_be_bytes(), &first.to_be_bytes()])
 }
 
-/// The height and the count inside [`item`]'s encoding.
+/// The height and the first item's index inside [`item`]'s encoding.
 pub(crate) fn decode_item(bytes: &[u8]) -> Option<(Height, u32)> {
     let (height, first) = bytes.get(GROUP_BYTES..)?.split_first_chunk()?;
     Some((Height::from_be_bytes(*height), u32::from_be_bytes(first.try_into().ok()?)))
 }
 
-/// Of what concerns an account in a block: newest first.
-pub(crate) fn listed(group: GroupId, account: &Account, height: Height) -> Vec<u8> {
-    built(size_of::<Account>(), |buffer| buffer.listed(group, account, height))
+/// The account index's key for an account and a block. An account's newest block sorts first.
+pub(crate) fn account_index(group: GroupId, account: &Account, height: Height) -> Vec<u8> {
+    build_key(size_of::<Account>(), |buffer| buffer.account_index(group, account, height))
 }
 
-/// The first key past what concerns an account; `None` for the last there can be.
-pub(crate) fn listed_end(group: GroupId, account: &Account) -> Option<Vec<u8>> {
+/// The first key past an account's index entries; `None` if both the group and the account are the maximum.
+pub(crate) fn account_index_end(group: GroupId, account: &Account) -> Option<Vec<u8>> {
     let mut end = join(group, &[&account.0.0]);
     while let Some(last) = end.pop() {
         if let Some(next) = last.checked_add(1) {
@@ -145,27 +145,27 @@ pub(crate) fn listed_end(group: GroupId, account: &Account) -> Option<Vec<u8>> {
     None
 }
 
-/// The height inside [`listed`]'s encoding.
-pub(crate) fn decode_listed(bytes: &[u8]) -> Option<Height> {
+/// The height inside [`account_index`]'s encoding.
+pub(crate) fn decode_account_index(bytes: &[u8]) -> Option<Height> {
     bytes.last_chunk().map(|inverted| !Height::from_be_bytes(*inverted))
 }
 
-/// Of a transaction's place.
+/// The key of a transaction in the transaction index.
 pub(crate) fn transaction(group: GroupId, id: &TxId) -> Vec<u8> {
-    built(size_of::<TxId>(), |buffer| buffer.transaction(group, id))
+    build_key(size_of::<TxId>(), |buffer| buffer.transaction(group, id))
 }
 
-/// Of a consensus record.
+/// The key of a record or transaction batch in the consensus log.
 pub(crate) fn record(group: GroupId, epoch: Epoch, seq: u64) -> Vec<u8> {
     join(group, &[&epoch.0.to_be_bytes(), &seq.to_be_bytes()])
 }
 
-/// Of the block up to which the ledger held all that an epoch's deleted records told.
+/// The consensus log's key for an epoch's stable height: the ledger height that covers its truncated records.
 pub(crate) fn stable(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"stable".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }
 
-/// Of the newest record of an epoch that a ledger has heard of.
+/// The ledger's key for the last known sequence number of an epoch's consensus log.
 pub(crate) fn recorded(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"recorded".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }
@@ -195,17 +195,17 @@ fn escape_onto(key: &Key, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Of the version of a key written at a height: the place to seek for the newest version up to that height.
+/// The history key of the version written at `height`. Seeking to it finds the newest version at or below that height.
 pub(crate) fn history(group: GroupId, key: &Key, height: Height) -> Vec<u8> {
-    built(key.0.len(), |buffer| buffer.history(group, key, height))
+    build_key(key.0.len(), |buffer| buffer.history(group, key, height))
 }
 
-/// Before every version of a key.
+/// A bound that sorts before every version of a key.
 fn history_start(group: GroupId, key: &Key) -> Vec<u8> {
     join(group, &[&escape(key), &TERMINATOR])
 }
 
-/// Past every version of a key.
+/// A bound that sorts after every version of a key.
 pub(crate) fn history_end(group: GroupId, key: &Key) -> Vec<u8> {
     join(group, &[&escape(key), &PAST_TERMINATOR])
 }
@@ -226,7 +226,7 @@ pub(crate) fn decode_history(bytes: &[u8]) -> Option<(Key, Height)> {
     Some((Key(key), !Height::from_be_bytes(inverted.try_into().ok()?)))
 }
 
-/// Where a scan of history starts.
+/// The lower bound of a history scan.
 pub(crate) fn scan_start(group: GroupId, start: Bound<&Key>) -> Vec<u8> {
     match start {
         Bound::Included(key) => history_start(group, key),
@@ -235,7 +235,7 @@ pub(crate) fn scan_start(group: GroupId, start: Bound<&Key>) -> Vec<u8> {
     }
 }
 
-/// Where a scan of history ends, exclusive.
+/// The exclusive upper bound of a history scan.
 pub(crate) fn scan_end(group: GroupId, end: Bound<&Key>) -> Option<Vec<u8>> {
     match end {
         Bound::Included(key) => Some(history_end(group, key)),
@@ -264,10 +264,10 @@ mod tests {
         fn lists_sort_by_account_and_then_newest_first(
             a: (u32, u64), b: (u32, u64), x in account(), y in account(),
         ) {
-            let key = |(group, height): (u32, u64), account| listed(GroupId(group), account, height);
+            let key = |(group, height): (u32, u64), account| account_index(GroupId(group), account, height);
             prop_assert_eq!(key(a, &x).cmp(&key(b, &y)), (a.0, x.0.0, !a.1).cmp(&(b.0, y.0.0, !b.1)));
-            prop_assert_eq!(decode_listed(&key(a, &x)), Some(a.1));
-            let (start, end) = (key((b.0, u64::MAX), &y), listed_end(GroupId(b.0), &y));
+            prop_assert_eq!(decode_account_index(&key(a, &x)), Some(a.1));
+            let (start, end) = (key((b.0, u64::MAX), &y), account_index_end(GroupId(b.0), &y));
             let inside = key(a, &x) >= start && end.is_none_or(|end| key(a, &x) < end);
             prop_assert_eq!(inside, (a.0, x) == (b.0, y));
         }
@@ -280,7 +280,7 @@ mod tests {
         }
 
         #[test]
-        fn a_history_key_decodes_to_what_it_was_made_of(group: u32, height: u64, key in key()) {
+        fn a_history_key_round_trips(group: u32, height: u64, key in key()) {
             prop_assert_eq!(decode_history(&history(GroupId(group), &key, height)), Some((key, height)));
         }
 

@@ -1,4 +1,4 @@
-//! The ledger of one group on disk: one atomic write a block, and the reads that users ask for.
+//! One group's ledger on disk: an atomic write per block, and the reads that serve queries.
 
 mod changes;
 mod check;
@@ -54,25 +54,25 @@ const TIP: &[u8] = b"tip";
 /// Prefix of the height of a group's newest sealed block, in the default family.
 const SEALED_TIP: &[u8] = b"sealed";
 
-/// Prefix of a group's floor, in the default family. Absent until the group is pruned.
+/// Prefix of a group's floor (its lowest unpruned height), in the default family. Absent until the group is pruned.
 const FLOOR: &[u8] = b"floor";
 /// Prefix of the heights below a group's floor whose headers and seals are kept, in the default family.
 const PINNED: &[u8] = b"pinned";
 /// Prefix of the height of the snapshot that a group's ledger started from, in the default family.
 const BASE: &[u8] = b"base";
-/// Prefix of the oldest height of that snapshot's receipts, in the default family. Absent once they are pruned.
+/// Prefix of the oldest height of an installed snapshot's receipts, in the default family. Absent once they are pruned.
 const OLDEST_RECEIPTS: &[u8] = b"receipts";
 /// Prefix of the newest height whose transactions are not indexed by their signers, in the default family.
 const UNINDEXED: &[u8] = b"unindexed";
-/// Prefix of the mark of a group whose install is incomplete, in the default family.
+/// Prefix of the flag that a group's snapshot install is incomplete, in the default family.
 const INSTALLING: &[u8] = b"installing";
 
-/// About the bytes of a block beside its transactions, where it hears of no other group.
-const AROUND_TRANSACTIONS: usize = 1_024;
-/// What a block writes takes so many times its own bytes, or somewhat less.
-const BATCH_TO_BLOCK: usize = 4;
+/// The approximate size of a block without transactions or envelopes.
+const BLOCK_OVERHEAD_BYTES: usize = 1_024;
+/// An upper estimate of the size of a block's write batch, as a multiple of the block's size.
+const BATCH_SIZE_FACTOR: usize = 4;
 
-/// The ledger of one group. Clones share it; reads may run on any thread beside the one writer.
+/// The ledger of one group. Clones share it, and any thread may read concurrently with the single writer.
 #[derive(Clone)]
 pub struct LedgerStore {
     instance: Arc<Instance>,
@@ -105,47 +105,47 @@ impl LedgerStore {
         LedgerStore { indexes_signers, ..self }
     }
 
-    /// Whose ledger it is.
+    /// The group that owns this ledger.
     pub fn group(&self) -> GroupId {
         self.group
     }
 
-    /// Makes all that was written durable, of all groups.
+    /// Makes all earlier writes of all groups durable.
     ///
     /// # Errors
-    /// If the disk refuses. Then it is not known what of it is durable, and the node stops.
+    /// If the disk fails. It is then unknown which writes are durable, and the node stops.
     pub fn sync(&self) -> Result<(), StorageError> {
         self.instance.sync()
     }
 
-    /// Notes that the consensus log holds the records of an epoch up to this number, for [`LedgerStore::recorded`]. As durable as a block
-    /// that is written now.
+    /// Notes that an epoch's consensus log has reached sequence number `seq`, for [`LedgerStore::recorded`]. Like a
+    /// block, the note is durable after the next sync.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// If the disk fails.
     pub fn note_recorded(&self, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
         let mut batch = WriteBatch::new();
         batch.put(keys::recorded(self.group, epoch), seq.to_be_bytes());
         self.instance.write(batch, false)
     }
 
-    /// Up to which number the consensus log held the records of an epoch, as far as was noted here; 0 if nothing was. A log that ends
-    /// below has lost records.
+    /// The sequence number that [`LedgerStore::note_recorded`] last stored for an epoch, or 0. A consensus log that
+    /// ends earlier has lost records.
     ///
     /// # Errors
-    /// If the disk can't be read, or what it holds is not what was written.
+    /// If the disk cannot be read or is corrupt.
     pub fn recorded(&self, epoch: Epoch) -> Result<u64, StorageError> {
         Ok(self.read_number(&keys::recorded(self.group, epoch))?.unwrap_or(0))
     }
 
-    /// Writes blocks, each atomically with everything that came out of it, then seals. When this returns, all of it can be read, and
-    /// survives an end of the process. After a loss of power before a sync a prefix of it is there, of each block all or nothing.
+    /// Writes each block atomically with its execution results, and then the seals. On return, the data is readable and
+    /// survives a process crash. A power failure before the next sync leaves a prefix of whole blocks.
     ///
     /// A group has one writer at a time. Genesis is the commit at height 0.
     ///
     /// # Errors
-    /// [`StorageError::OutOfOrder`] for a block that does not follow the newest one, or a seal above it; otherwise if
-    /// the disk refuses. What came before in the call may have been written.
+    /// [`StorageError::OutOfOrder`] for a block that does not follow the tip, or a seal above the tip; otherwise if the
+    /// disk fails. Earlier blocks of the same call may have been written.
     pub fn write_blocks<C: Borrow<BlockCommit>>(
         &self,
         commits: &[C],
@@ -173,7 +173,7 @@ impl LedgerStore {
         let (block, height) = (&commit.block, commit.block.header.height);
         let at_height = keys::at_height(self.group, height);
         let carried: usize = block.payload.transactions().map(IdentifiedTransaction::size).sum();
-        let mut batch = WriteBatch::with_capacity_bytes((carried + AROUND_TRANSACTIONS) * BATCH_TO_BLOCK);
+        let mut batch = WriteBatch::with_capacity_bytes((carried + BLOCK_OVERHEAD_BYTES) * BATCH_SIZE_FACTOR);
         let shares_values = self.put_changes(&mut batch, height, &commit.changes);
         self.put_undo(&mut batch, height, &commit.changes)?;
         let has_references = self.put_receipts(&mut batch, commit);
@@ -208,13 +208,13 @@ impl LedgerStore {
         self.instance.write(batch, false)
     }
 
-    /// The oldest height whose changes and transaction lists are kept. A snapshot does not include those of its own
-    /// block.
+    /// The oldest height whose changes and transaction lists are stored. After a snapshot install, they start at the
+    /// block after the snapshot.
     pub fn oldest_changes(&self) -> Height {
         self.or_report(self.snapshot().read_oldest_changes())
     }
 
-    /// One batch: the seals, and the newest sealed height if they raise it. `next` is one above the tip.
+    /// Atomically writes the seals and raises the sealed tip. `next` is the height after the tip.
     fn write_seals(&self, next: Height, seals: &[Seal]) -> Result<(), StorageError> {
         let Some(highest) = seals.iter().map(|seal| seal.outcome.height).max() else { return Ok(()) };
         if highest >= next {
@@ -246,7 +246,7 @@ impl LedgerStore {
         Ok(Some(u64::from_be_bytes(bytes)))
     }
 
-    /// A block or a record of items as it was before it was compressed.
+    /// Decompresses a stored block or record.
     fn decompress(&self, stored: &[u8]) -> Result<Vec<u8>, StorageError> {
         decompress_size_prepended(stored)
             .map_err(|error| self.instance.corrupt(format!("can't decompress a stored value ({error})")))
@@ -256,7 +256,7 @@ impl LedgerStore {
         T::decode(bytes).map_err(|error| self.instance.undecodable(what, &error))
     }
 
-    /// For reads that can't fail: tells the handler, which by default ends the process.
+    /// Passes an error to the failure handler, which by default exits. Used by reads that cannot return an error.
     fn or_report<T: Default>(&self, result: Result<T, StorageError>) -> T {
         result.unwrap_or_else(|error| {
             (self.on_failure)(error);
@@ -310,8 +310,8 @@ fn is_of_protocol(key: &Key, entry: &Entry, protocol: u32) -> bool {
     Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(protocol)
 }
 
-/// Whether an entry shows that protocol version 5 is in use. Its ops can then appear in blocks, receipts and messages. A
-/// shard that is founded at that version has no such record, but the root group in the same database has.
+/// Whether an entry shows that protocol version 5 is in use, so that its ops can appear in blocks, receipts and
+/// messages. A shard created at that version has no such record, but the root group in the same database does.
 fn is_of_leases(key: &Key, entry: &Entry) -> bool {
     match Record::of(key) {
         Some(Record::OwnEpoch) => protocol_of(entry) >= Some(LEASES_PROTOCOL),
@@ -325,7 +325,7 @@ fn is_of_failover(key: &Key, entry: &Entry) -> bool {
         && epoch_of(entry).is_some_and(|record| record.engine.protocol() >= FAILOVER_PROTOCOL)
 }
 
-/// Whether a key names one of the records with which a group starts to take part in moves.
+/// Whether a key names a record that shows that the group takes part in slot moves.
 fn is_of_moves(key: &Key) -> bool {
     matches!(
         Record::of(key),

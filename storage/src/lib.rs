@@ -15,14 +15,14 @@
 //!
 //! [`LedgerStore::write_blocks`] writes each block atomically, and the node calls [`LedgerStore::sync`] periodically.
 //! Losing the ledger's tail costs only a replay, because the consensus log keeps the necessary records until the ledger
-//! is synced. The Merkle state tree is derived data: [`LedgerStore::save_checkpoint`] saves it for a fast restart, and without
-//! a checkpoint it is rebuilt from the state.
+//! is synced. The Merkle state tree is derived data: [`LedgerStore::save_checkpoint`] saves it for a fast restart, and
+//! without a checkpoint it is rebuilt from the state.
 //!
 //! # Pruning and snapshots
 //!
 //! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`LedgerDb::reclaim`] returns the space.
-//! [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`] replaces all groups at once.
-//! [`snapshot_file`] defines the file format.
+//! [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`] replaces all groups at
+//! once. [`snapshot_file`] defines the file format.
 //!
 //! # Failure handling
 //!

@@ -1,4 +1,4 @@
-//! The consensus log: the records that an engine must not forget, of all groups, in one instance, under one sync.
+//! The consensus log: the engines' write-ahead log. All groups share one RocksDB instance, and one fsync per commit.
 
 mod floors;
 
@@ -17,11 +17,11 @@ pub(crate) const FAMILIES: [Family; 4] =
     [("default", Shape::Small), (RECORDS, Shape::Log), (EVIDENCE, Shape::Small), (BATCHES, Shape::Log)];
 
 const RECORDS: &str = "records";
-/// By group, epoch and number: batches of transactions that this node holds for its group.
+/// The column family of the transaction batches that this node holds, keyed by group, epoch and batch number.
 const BATCHES: &str = "batches";
-/// Room in a write for lengths and for what it forgets, so that what it adds is not copied to make more.
+/// Extra capacity in a write batch for length prefixes and deletions, which avoids copying its values to grow it.
 const SPARE_BYTES: usize = 2_048;
-/// Group, epoch and number.
+/// The size of a record's key: group, epoch and sequence number.
 const RECORD_KEY_BYTES: usize = 20;
 
 /// Changes to the log, of any number of groups, that become durable together.
@@ -29,7 +29,7 @@ const RECORD_KEY_BYTES: usize = 20;
 pub struct LogBatch {
     appends: Vec<((GroupId, Epoch), u64, Vec<u8>)>,
     batches: Vec<(Vec<u8>, Vec<u8>)>,
-    forgotten: Vec<Vec<u8>>,
+    deleted_batches: Vec<Vec<u8>>,
     truncations: Vec<(GroupId, Epoch, u64, Height)>,
     evidence: Vec<StoredEvidence>,
 }
@@ -40,7 +40,7 @@ impl LogBatch {
         LogBatch::default()
     }
 
-    /// Adds records with their sequence numbers, ascending by one. One with the number of an older one replaces it.
+    /// Adds records with consecutive sequence numbers. A record replaces any older record with the same number.
     pub fn append(
         &mut self,
         group: GroupId,
@@ -56,25 +56,25 @@ impl LogBatch {
         self.batches.extend(batches);
     }
 
-    /// Forgets the batches with these numbers.
+    /// Deletes the transaction batches with these numbers.
     pub fn forget(&mut self, group: GroupId, epoch: Epoch, numbers: impl IntoIterator<Item = u64>) {
-        self.forgotten.extend(numbers.into_iter().map(|number| keys::record(group, epoch, number)));
+        self.deleted_batches.extend(numbers.into_iter().map(|number| keys::record(group, epoch, number)));
     }
 
-    /// Forgets the records below `seq`, those of this batch included. What they told is in the ledger up to the height `stable`, which
-    /// is remembered: see [`ConsensusLog::stable`].
+    /// Deletes the records below `seq`, including those in this batch. `stable` is the ledger height that makes them
+    /// obsolete, and is stored for [`ConsensusLog::stable`].
     pub fn truncate_before(&mut self, group: GroupId, epoch: Epoch, seq: u64, stable: Height) {
         self.truncations.push((group, epoch, seq, stable));
     }
 
-    /// Adds evidence of a lie. The first of each kind against each validator is kept, up to
-    /// [`MAX_EVIDENCE`](crate::MAX_EVIDENCE) in all; what is there already, or is too much, changes nothing.
+    /// Adds equivocation evidence. The first record of each kind against each validator is kept, up to
+    /// [`MAX_EVIDENCE`](crate::MAX_EVIDENCE) in total. Duplicates and records beyond the limits are ignored.
     pub fn keep_evidence(&mut self, evidence: impl IntoIterator<Item = StoredEvidence>) {
         self.evidence.extend(evidence);
     }
 
-    /// Whether it adds something. What only forgets can wait for the next batch that does: to forget again is harmless, and a write
-    /// less is a sync less.
+    /// Whether the batch adds any data. A batch that only deletes can wait for the next commit, which saves an fsync:
+    /// its deletions can safely be repeated after a crash.
     pub fn adds(&self) -> bool {
         !self.appends.is_empty() || !self.batches.is_empty() || !self.evidence.is_empty()
     }
@@ -98,18 +98,18 @@ impl ConsensusLog {
         ConsensusLog { instance, floors: Arc::default() }
     }
 
-    /// Writes a batch atomically. When this returns, it survives a loss of power: one sync for all groups. So only the last write can be
-    /// cut short by one.
+    /// Writes a batch atomically and durably, with one fsync for all groups. Because every write is synced, a power
+    /// failure can tear only the last write.
     ///
     /// # Errors
-    /// If the disk refuses. Then nothing that rests on the records may leave the node, and the node stops.
+    /// If the disk fails. The node must then stop without sending any message that depends on the records.
     pub fn commit(&self, writes: LogBatch) -> Result<(), StorageError> {
         let family = self.instance.family(RECORDS);
         let records = writes.appends.iter().map(|(_, _, record)| record);
         let values = writes.batches.iter().map(|(_, held)| held).chain(records);
         let added: usize = values.map(|value| RECORD_KEY_BYTES + value.len()).sum();
         let mut batch = WriteBatch::with_capacity_bytes(added + SPARE_BYTES);
-        // Held through the write, and updated only if that succeeds.
+        // The lock is held through the write, and the floors change only if the write succeeds.
         let mut stored_floors = self.floors.lock().unwrap_or_else(PoisonError::into_inner);
         let mut floors = stored_floors.clone();
         evidence::put(&self.instance, &mut batch, writes.evidence)?;
@@ -117,7 +117,7 @@ impl ConsensusLog {
         for (key, held_batch) in writes.batches {
             batch.put_cf(held, key, held_batch);
         }
-        for key in writes.forgotten {
+        for key in writes.deleted_batches {
             batch.delete_cf(held, key);
         }
         for ((group, epoch), seq, record) in writes.appends {
@@ -131,7 +131,7 @@ impl ConsensusLog {
             }
             batch.put(keys::stable(group, epoch), stable.to_be_bytes());
         }
-        // As where all evidence is known already.
+        // The batch can be empty, for example if all its evidence is already stored.
         if !batch.is_empty() {
             self.instance.write(batch, true)?;
         }
@@ -139,8 +139,8 @@ impl ConsensusLog {
         Ok(())
     }
 
-    /// Marks the log as one whose records may have blank signatures, which older releases would send and count. Call it
-    /// before any commit.
+    /// Raises the log's format to allow records with blank signatures. This locks out older releases, which would send
+    /// and count such signatures. Call it before any commit.
     ///
     /// # Errors
     /// If the disk fails.
@@ -150,17 +150,17 @@ impl ConsensusLog {
         if batch.is_empty() { Ok(()) } else { self.instance.write(batch, true) }
     }
 
-    /// All records of an epoch with their sequence numbers, ascending by one.
+    /// All records of an epoch, in order, with their consecutive sequence numbers.
     ///
     /// # Errors
-    /// If the disk can't be read, what it holds is not what was written, or a record in the middle is missing.
+    /// If the disk cannot be read or is corrupt, or a record in the middle is missing.
     pub fn load(&self, group: GroupId, epoch: Epoch) -> Result<Vec<(u64, Vec<u8>)>, StorageError> {
         let records = self.read(RECORDS, group, epoch)?;
         self.refuse_gaps(group, epoch, &records)?;
         Ok(records)
     }
 
-    /// Like [`ConsensusLog::load`], without the records below `first`, which may end in a gap.
+    /// Like [`ConsensusLog::load`], but ignores the records below `first` and any gap before the first returned record.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt, or a record between the returned ones is missing.
@@ -189,11 +189,11 @@ impl ConsensusLog {
         Ok(found)
     }
 
-    /// Up to which height the ledger held what the forgotten records of an epoch told; 0 if none were. Who finds a ledger that ends
-    /// below lacks both.
+    /// The ledger height that covers an epoch's truncated records, or 0 if none were truncated. A shorter ledger has
+    /// lost blocks that the log cannot replay.
     ///
     /// # Errors
-    /// If the disk can't be read, or what it holds is not what was written.
+    /// If the disk cannot be read or is corrupt.
     pub fn stable(&self, group: GroupId, epoch: Epoch) -> Result<Height, StorageError> {
         let Some(bytes) = self.instance.get("default", &keys::stable(group, epoch))? else { return Ok(0) };
         let height = bytes.as_ref().try_into().map_err(|_| self.instance.malformed("stable height"))?;
@@ -203,15 +203,15 @@ impl ConsensusLog {
     /// All batches of transactions that are held in an epoch, ascending by number.
     ///
     /// # Errors
-    /// If the disk can't be read, or what it holds is not what was written.
+    /// If the disk cannot be read or is corrupt.
     pub fn batches(&self, group: GroupId, epoch: Epoch) -> Result<Vec<(u64, Vec<u8>)>, StorageError> {
         self.read(BATCHES, group, epoch)
     }
 
-    /// At most `limit` pieces of evidence, ordered by group, epoch, validator and kind of lie, from this place on.
+    /// Up to `limit` evidence records, starting at `from`, ordered by group, epoch, validator and kind of conflict.
     ///
     /// # Errors
-    /// If the disk can't be read, or what it holds is not what was written.
+    /// If the disk cannot be read or is corrupt.
     pub fn evidence(
         &self,
         from: Option<&EvidencePlace>,
@@ -220,7 +220,7 @@ impl ConsensusLog {
         evidence::read(&self.instance, from, limit)
     }
 
-    /// Sequence numbers ascend by one, so a gap is a lost record. An engine must not start without it.
+    /// Sequence numbers are consecutive, so a gap means a lost record. An engine must not start from such a log.
     fn refuse_gaps(
         &self,
         group: GroupId,

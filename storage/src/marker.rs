@@ -1,8 +1,8 @@
 //! The signing markers: small files beside a validator's key that say "this key has signed in this epoch".
 //!
-//! A marker is durable before the first signature of its epoch. A validator that finds the marker but no consensus
-//! records has lost them; it must not vote again in that epoch, since it can't know what it promised. The marker also
-//! notes a record that the log is known to have held, which exposes a log that ends too early.
+//! A marker is durable before the first signature of its epoch. A validator that finds a marker but no consensus
+//! records has lost them. It must not vote again in that epoch, because it could contradict its earlier votes. The
+//! marker also stores a sequence number that the log has reached, which exposes a log that has lost its tail.
 
 use crate::error::StorageError;
 use std::fs::{self, File, OpenOptions};
@@ -25,16 +25,16 @@ fn marker_path(home: &Path, group: GroupId, epoch: Epoch) -> PathBuf {
 /// Whether this validator may have signed in the epoch.
 ///
 /// # Errors
-/// If the disk can't tell.
+/// If the disk cannot be read.
 pub fn has_signed(home: &Path, group: GroupId, epoch: Epoch) -> Result<bool, StorageError> {
     let path = marker_path(home, group, epoch);
     path.try_exists().map_err(|error| StorageError::from_io(&error, &path))
 }
 
-/// Marks the epoch: when this returns, the marker survives a loss of power. Marking twice is the same as once.
+/// Durably marks the epoch as signed. The call is idempotent.
 ///
 /// # Errors
-/// If the disk refuses. Then nothing may be signed.
+/// If the disk fails. Then nothing may be signed.
 pub fn mark(home: &Path, group: GroupId, epoch: Epoch) -> Result<(), StorageError> {
     mark_recorded(home, group, epoch, recorded(home, group, epoch)?.unwrap_or(0))
 }
@@ -42,7 +42,7 @@ pub fn mark(home: &Path, group: GroupId, epoch: Epoch) -> Result<(), StorageErro
 /// The sequence number that the epoch's consensus log must reach; 0 if the marker names none, `None` without a marker.
 ///
 /// # Errors
-/// If the disk can't tell.
+/// If the disk cannot be read.
 pub fn recorded(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option<u64>, StorageError> {
     read_number(&marker_path(home, group, epoch), RECORDED)
 }
@@ -55,11 +55,11 @@ pub fn highest_epoch(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option
     Ok(read_number(&marker_path(home, group, epoch), HIGHEST)?.filter(|number| *number > 0).map(Epoch))
 }
 
-/// Notes in an existing marker the highest epoch that the validator has entered, so that a recovery can avoid its number.
-/// Like [`note_recorded`], it writes in place and does not sync.
+/// Notes in an existing marker the highest epoch that the validator has entered, so that a recovery does not reuse that
+/// epoch number. Like [`note_recorded`], it writes in place and does not sync.
 ///
 /// # Errors
-/// If there is no marker, or the disk refuses.
+/// If there is no marker, or the disk fails.
 pub fn note_highest_epoch(
     home: &Path,
     group: GroupId,
@@ -76,7 +76,8 @@ fn foundings_path(home: &Path, group: GroupId) -> PathBuf {
     home.join(MARKER_FOLDER).join(format!("group-{group}-foundings"))
 }
 
-/// The hashes that [`mark_founding`] has stored. A damaged file counts as empty, so the marker then applies to any shard.
+/// The shard founding hashes that [`mark_founding`] has stored. A damaged file yields an empty list, which means that
+/// the marker applies to any shard with this group ID.
 ///
 /// # Errors
 /// If the disk cannot be read.
@@ -89,10 +90,11 @@ pub fn foundings(home: &Path, group: GroupId) -> Result<Vec<Hash>, StorageError>
     Ok(String::from_utf8_lossy(&text).lines().map(str::parse).collect::<Result<_, _>>().unwrap_or_default())
 }
 
-/// Durably adds a shard to those that the group's marker applies to. After a recovery, several can have had one number.
+/// Durably records that the group's marker applies to the shard with this founding hash. The hash is needed because a
+/// group ID can be reused after a recovery.
 ///
 /// # Errors
-/// If the disk refuses while the marker names only other shards. Then nothing may be signed.
+/// If the disk fails while the marker names only other shards. Then nothing may be signed.
 pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), StorageError> {
     let known = foundings(home, group)?;
     if known.contains(&founding) {
@@ -107,7 +109,7 @@ pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), 
     }
 }
 
-/// It starts a line of its own even after a short marker.
+/// The highest-epoch line. The leading newline separates it from a marker that is shorter than usual.
 fn highest_text(highest: Epoch) -> String {
     format!("\n{HIGHEST}{:<20}\n", highest.0)
 }
@@ -122,11 +124,11 @@ fn read_number(path: &Path, prefix: &str) -> Result<Option<u64>, StorageError> {
     Ok(Some(number.unwrap_or(0)))
 }
 
-/// Notes in an existing marker that the log holds record `seq` durably. It does not sync: a power loss may leave an older number, which
-/// is true too. The text has a fixed length and fits a sector, so it is overwritten in place.
+/// Notes in an existing marker that record `seq` is durable in the log. It does not sync, because an older number is
+/// still a valid lower bound. The text has a fixed length and fits in a sector, so it is overwritten in place.
 ///
 /// # Errors
-/// If there is no marker, or the disk refuses.
+/// If there is no marker, or the disk fails.
 pub fn note_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
     let path = marker_path(home, group, epoch);
     let file = OpenOptions::new().write(true).open(&path);
@@ -141,7 +143,7 @@ fn text(group: GroupId, epoch: Epoch, seq: u64) -> String {
 /// Like [`mark`], with the sequence number that the consensus log must reach.
 ///
 /// # Errors
-/// If the disk refuses.
+/// If the disk fails.
 pub fn mark_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
     let (folder, path) = (home.join(MARKER_FOLDER), marker_path(home, group, epoch));
     let highest = highest_epoch(home, group, epoch)?.map(highest_text).unwrap_or_default();
@@ -151,8 +153,8 @@ pub fn mark_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Res
         .map_err(|error| StorageError::from_io(&error, &path))
 }
 
-/// Writes a small file in `folder`, with a text that may depend on the file itself: it is whole under a temporary name before it gets its
-/// own, and stays the same file then. When this returns, it survives a loss of power.
+/// Atomically and durably writes a small file in `folder`, by renaming a temporary file. `text` receives the open file,
+/// so the contents can depend on metadata that survives the rename, such as the creation time.
 pub(crate) fn write_durably(
     folder: &Path,
     path: &Path,

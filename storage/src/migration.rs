@@ -1,7 +1,7 @@
 //! Runs the steps of [`crate::formats`] on an open instance, in bounded batches that survive a crash.
 //!
-//! Every batch of a step also writes the step's format number and a cursor, and the last one deletes the cursor. A binary that
-//! lacks the step therefore refuses a half-migrated instance as newer, and one that has it resumes at the cursor.
+//! Every batch of a step also writes the step's format number and a cursor, and the last batch deletes the cursor. A
+//! binary without the step therefore refuses a half-migrated instance, and a binary with it resumes at the cursor.
 
 #[cfg(test)]
 mod tests;
@@ -21,11 +21,11 @@ const CURSOR_KEY: &[u8] = b"migration";
 /// Bounds of a migration.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
-    /// The most entries that one batch visits.
+    /// The maximum number of entries that one batch visits.
     batch_entries: u64,
-    /// A batch ends with the entry that takes its writes to this size.
+    /// A batch ends once its writes reach this size.
     batch_bytes: usize,
-    /// The least time between two progress lines of a step.
+    /// The minimum time between two progress log lines of a step.
     report_interval: Duration,
 }
 
@@ -39,7 +39,7 @@ impl Default for Limits {
     }
 }
 
-/// Position at which an unfinished step resumes. The encoding is frozen, because a later release may be the one that resumes.
+/// The position at which an unfinished step resumes. The encoding is frozen, because a later release may read it.
 #[derive(Default, BorshSerialize, BorshDeserialize)]
 struct Cursor {
     /// Index into the step's passes.
@@ -100,7 +100,7 @@ fn run_step(
     Ok(())
 }
 
-/// Rewrites entries from the cursor on until the batch is full, and counts them. Returns the first key left over, if any.
+/// Rewrites and counts entries from the cursor until the batch is full. Returns the first unvisited key, if any.
 fn fill_batch(
     instance: &Instance,
     pass: &Pass,

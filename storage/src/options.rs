@@ -1,6 +1,6 @@
-//! How the two instances are tuned. Together they take about 70 MB: the shared block cache, the write buffers, and the indexes and
-//! filters of the state, which stay outside the cache since every block needs them. Those of what grows with the chain come and go in the
-//! cache, in pieces, so that they take hardly more as it grows.
+//! RocksDB tuning. The two instances use about 70 MB in total: the shared block cache, the write buffers, and the
+//! state's indexes and filters, which stay outside the cache because every block needs them. Families that grow with
+//! the chain load partitioned indexes and filters through the cache, so their memory use stays nearly constant.
 
 use crate::error::StorageError;
 use crate::families::{Family, HISTORY, Shape};
@@ -13,77 +13,77 @@ use std::fmt;
 use std::process;
 use std::sync::Arc;
 
-/// The block cache that both instances share, in bytes, unless told otherwise.
+/// The default size of the block cache that both instances share, in bytes.
 pub const DEFAULT_CACHE_BYTES: usize = 24 * 1024 * 1024;
-/// How many keys of each group's state tree stay in memory, unless told otherwise.
+/// The default number of keys of each group's state tree that stay in memory.
 pub const DEFAULT_RESIDENT_KEYS: u32 = 2_000_000;
-/// The exit code of a node whose disk failed under a read that has no way to fail.
+/// The exit code after a disk failure in a read that cannot return an error.
 pub const EXIT_DISK_FAILED: i32 = 3;
 
-/// All write buffers of the ledger together, those that are being flushed included.
+/// The total size of the ledger's write buffers, including those being flushed.
 const LEDGER_BUFFER_BYTES: usize = 32 * 1024 * 1024;
-/// One write buffer of the ledger for values that come in the order of their keys: each flush makes a file of it.
+/// The size of a ledger write buffer for values written in key order. Each flush turns one buffer into a file.
 const SEQUENCE_BUFFER_BYTES: usize = 3 * 1024 * 1024;
-/// One write buffer of the ledger for entries at random places: small, so that the processor's cache holds it while they find
-/// their places.
+/// The size of a ledger write buffer for keys written in random order. It is small so that inserts hit the CPU cache.
 const RANDOM_BUFFER_BYTES: usize = 512 * 1024;
-/// So many of these are flushed into one file.
-const RANDOM_BUFFERS_A_FLUSH: i32 = 4;
-/// The most of them, those that wait for their flush included.
+/// The number of random-order write buffers that are flushed into one file.
+const RANDOM_BUFFERS_PER_FLUSH: i32 = 4;
+/// The maximum number of random-order write buffers per family, including those that await a flush.
 const MAX_RANDOM_BUFFERS: i32 = 10;
-/// One write buffer of the consensus log; there are at most two. It lasts for seconds under full load, so that most of what it took is deleted
-/// again before it is flushed.
+/// The size of a consensus log write buffer, of which a family has at most two. A buffer lasts for seconds under full
+/// load, so most of its records are deleted before the flush.
 const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
-/// A write buffer of the consensus log is flushed once it holds this many range tombstones. Logs of the first release hold
-/// overlapping ones, which cost about 60 bytes times their number squared to flush; RocksDB applies this limit during recovery too.
+/// A consensus log write buffer is flushed at this many range tombstones, also during recovery. Logs written by the
+/// first release have overlapping tombstones, and flushing n of those takes about 60 * n^2 bytes of memory.
 const MAX_RANGE_TOMBSTONES: u32 = 512;
-/// One write buffer of a column family that holds little.
+/// The size of a write buffer of a low-volume column family.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
-/// What the write-ahead logs of the consensus log may take on disk before buffers are flushed.
+/// The total size of the consensus log's write-ahead log files that forces a flush.
 const MAX_WAL_BYTES: u64 = 64 * 1024 * 1024;
-/// The same for the ledger, whose small families never fill a buffer and so keep it at the limit. A start replays all of it.
+/// The ledger's write-ahead log limit. Small families never fill a buffer, so the log stays near this size, and startup
+/// replays all of it.
 const MAX_LEDGER_WAL_BYTES: u64 = 24 * 1024 * 1024;
-/// The most tables that one instance has open.
+/// The maximum number of open table files per instance.
 const OPEN_TABLES: u16 = 256;
-/// The most that the ledger and the consensus log have open together.
+/// The maximum number of table files that the ledger and the consensus log have open together.
 pub const MAX_OPEN_TABLES: u64 = 2 * OPEN_TABLES as u64;
-/// One flush and the rest merges: a long merge of one column family must not hold up those of the others.
+/// One job flushes and the others compact, so that a long compaction of one family does not block other families.
 const BACKGROUND_JOBS: i32 = 4;
 const BLOOM_BITS_PER_KEY: f64 = 10.0;
 const DATA_BLOCK_BYTES: usize = 8 * 1024;
-/// Smaller values stay with their keys.
-pub(crate) const MIN_APART_BYTES: u64 = 256;
-/// The maximum size of a blob file. Pruning needs room for the live values of one.
+/// The minimum size of a value in a blob file. Smaller values stay in the tables.
+pub(crate) const MIN_BLOB_BYTES: u64 = 256;
+/// The maximum size of a blob file. Pruning needs enough free space to rewrite one file's live values.
 const BLOB_FILE_BYTES: u64 = 32 * 1024 * 1024;
-/// So many files are merged.
-const MERGED_FILES: i32 = 8;
-/// Of entries at random places so many files may stand side by side: a read may look at each.
-const MERGED_RANDOM_FILES: i32 = 16;
-/// At least so many of them are merged at once,
-const LEAST_MERGED: i32 = 4;
-/// and an older one joins them that is at most so many percent larger than they are together.
-const LARGER_BY_PERCENT: i32 = 50;
-/// Writes wait a little once merging is so many files behind: a minute under full load.
+/// The number of sorted runs that triggers a compaction in a family written in key order.
+const SEQUENCE_MERGE_TRIGGER: i32 = 8;
+/// The number of sorted runs that triggers a compaction in a random-order family. A read may search every run.
+const RANDOM_MERGE_TRIGGER: i32 = 16;
+/// The minimum number of runs in a compaction of a random-order family.
+const MIN_MERGE_WIDTH: i32 = 4;
+/// An older run joins a compaction if it is at most this many percent larger than the selected runs together.
+const SIZE_RATIO_PERCENT: i32 = 50;
+/// Writes are throttled at a compaction backlog of this many files, which is a minute of full load.
 pub(crate) const SLOW_AT_FILES: i32 = 64;
-/// And until it has caught up once it is so many behind.
+/// Writes stop at a backlog of this many files, until compaction catches up.
 pub(crate) const STOP_AT_FILES: i32 = 96;
-/// Written to disk steadily, so that a flush does not stall the log's syncs.
+/// Files are synced incrementally in steps of this size, so that a flush does not stall the log's fsyncs.
 const BYTES_PER_SYNC: u64 = 1024 * 1024;
-/// What a file that is written buffers. RocksDB would let this grow to a megabyte for each new file, and fresh memory costs more than the
-/// writes that it saves.
+/// The output buffer of each file being written. RocksDB's default grows to a megabyte per new file, and allocating
+/// that memory costs more than the writes that it saves.
 const FILE_BUFFER_BYTES: u64 = 64 * 1024;
 const INFO_LOG_BYTES: usize = 1024 * 1024;
 const INFO_LOGS: usize = 2;
 
-/// What to do when a read that can't fail meets a broken disk.
+/// The callback for a disk failure in a read that cannot return an error.
 pub type FailureHandler = Arc<dyn Fn(StorageError) + Send + Sync>;
 
-/// Choices at opening.
+/// Options for opening the storage.
 #[derive(Clone)]
 pub struct Options {
-    /// Called when a read of [`witan_ledger::Store`] fails. The default prints the reason and ends the process with
-    /// [`EXIT_DISK_FAILED`]. If a handler returns, the read answers as if nothing were stored; that of a
-    /// page of the state tree panics.
+    /// Called when a read through [`witan_ledger::Store`] fails. The default prints the reason and exits with
+    /// [`EXIT_DISK_FAILED`]. If the handler returns, the read behaves as if nothing were stored, except that a failed
+    /// read of a state tree page panics.
     pub on_failure: FailureHandler,
     /// The block cache that both instances share, in bytes.
     pub cache_bytes: usize,
@@ -112,8 +112,8 @@ fn end_process(error: &StorageError) {
     process::exit(EXIT_DISK_FAILED);
 }
 
-/// Starts the threads that flush and merge for all instances of this process, which on Linux take the priority of the thread that calls.
-/// Otherwise they start when an instance opens.
+/// Starts the flush and compaction threads that all instances in this process share. On Linux they inherit the calling
+/// thread's priority. Without this call, they start when an instance opens.
 pub fn start_background_threads() {
     if let Ok(mut threads) = Env::new() {
         threads.set_high_priority_background_threads(1);
@@ -131,15 +131,17 @@ pub(crate) struct Merging {
 }
 
 impl Shape {
-    /// `None` for leveled compaction.
+    /// The universal compaction settings, or `None` if this shape uses leveled compaction.
     pub(crate) fn merging(self) -> Option<Merging> {
         match self {
             // The width and the ratio are RocksDB's defaults.
-            Shape::Sequence => Some(Merging { trigger: MERGED_FILES as usize, min_width: 2, size_ratio: 1 }),
+            Shape::Sequence => {
+                Some(Merging { trigger: SEQUENCE_MERGE_TRIGGER as usize, min_width: 2, size_ratio: 1 })
+            }
             Shape::State | Shape::Lookup | Shape::Order => Some(Merging {
-                trigger: MERGED_RANDOM_FILES as usize,
-                min_width: LEAST_MERGED as usize,
-                size_ratio: LARGER_BY_PERCENT,
+                trigger: RANDOM_MERGE_TRIGGER as usize,
+                min_width: MIN_MERGE_WIDTH as usize,
+                size_ratio: SIZE_RATIO_PERCENT,
             }),
             Shape::Log | Shape::Small => None,
         }
@@ -171,7 +173,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// What an operator does about corruption.
+    /// Advice for the operator when this instance is corrupt.
     pub(crate) fn next_step(self) -> &'static str {
         match self {
             Role::Consensus => {
@@ -189,14 +191,14 @@ impl Role {
 
 /// Options of a whole instance.
 ///
-/// Recovery of the consensus log tolerates an incomplete record at the end of the write-ahead log, the trace of a crash in mid-write,
-/// and refuses damage elsewhere. The alternative, recovery to a point in time, would silently drop everything after a
-/// damaged record: synced votes, so that a validator could contradict itself. The ledger's end is not synced with every write, and
-/// a loss of power may leave its pages in any order: it recovers to a point in time, and what is above is executed again or fetched.
+/// Recovery of the consensus log tolerates an incomplete last record, which a crash in mid-write leaves, and refuses
+/// other damage. Point-in-time recovery would silently drop the synced votes after a damaged record, so the validator
+/// could equivocate. The ledger does use point-in-time recovery: it is not synced on every write, so a power failure
+/// may persist any subset of its last pages. The dropped blocks are executed again or fetched.
 pub(crate) fn database(role: Role) -> rocksdb::Options {
     let mut options = match role {
         Role::Consensus | Role::Signer => rocksdb::Options::default(),
-        // A compaction would reserve space by the size of its input, even if pruning has left nothing of it.
+        // Otherwise a compaction preallocates space by the size of its input, even if all the input is pruned.
         Role::Ledger => with_option("allow_fallocate=false"),
     };
     options.create_if_missing(true);
@@ -222,19 +224,20 @@ pub(crate) fn database(role: Role) -> rocksdb::Options {
     options
 }
 
-/// The column families of an instance with their options. RocksDB wants its `default` among them.
+/// The descriptors of an instance's column families. RocksDB requires `default` to be among them.
 pub(crate) fn families(
     families: &[Family],
     cache: &Cache,
     floors: &Floors,
-    holds_merges: bool,
+    disables_compaction: bool,
 ) -> Vec<ColumnFamilyDescriptor> {
     let descriptor = |(name, shape): &Family| {
         let mut options = family(*shape, cache);
-        options.set_disable_auto_compactions(holds_merges);
-        // Pruning copies values here, and later steps replace many of them. Blob files return that space a few at a time.
+        options.set_disable_auto_compactions(disables_compaction);
+        // Pruning copies values into the history index, and later replaces many of them. Blob files allow that space to
+        // be reclaimed a few files at a time.
         if *name == HISTORY {
-            keep_values_apart(&mut options, cache);
+            enable_blob_files(&mut options, cache);
         }
         floors.add_filter(name, &mut options);
         ColumnFamilyDescriptor::new(*name, options)
@@ -253,13 +256,13 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
     table.set_block_size(DATA_BLOCK_BYTES);
     table.set_cache_index_and_filter_blocks(false);
     if shape.grows_with_the_chain() {
-        keep_indexes_in_pieces(&mut table);
+        partition_indexes(&mut table);
     }
     if matches!(shape, Shape::State | Shape::Lookup) {
         table.set_bloom_filter(BLOOM_BITS_PER_KEY, false);
     }
     let mut options = match shape {
-        Shape::State | Shape::Lookup | Shape::Order => inserting_from_the_last(),
+        Shape::State | Shape::Lookup | Shape::Order => with_insert_hints(),
         Shape::Log => with_option(&format!("memtable_max_range_deletions={MAX_RANGE_TOMBSTONES}")),
         Shape::Sequence | Shape::Small => rocksdb::Options::default(),
     };
@@ -268,12 +271,12 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
     options.set_max_write_buffer_number(2);
     match shape {
         Shape::Sequence => {
-            merge_by_size(&mut options);
-            keep_values_apart(&mut options, cache);
+            use_universal_compaction(&mut options);
+            enable_blob_files(&mut options, cache);
         }
         Shape::State | Shape::Lookup | Shape::Order => {
-            merge_by_size(&mut options);
-            merge_seldom(&mut options);
+            use_universal_compaction(&mut options);
+            widen_compactions(&mut options);
             flush_several_buffers(&mut options);
         }
         Shape::Log | Shape::Small => {}
@@ -282,45 +285,45 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
     options
 }
 
-/// Indexes and filters are cut into blocks like what they lead to, and read like it; the few that lead to them stay in memory.
-fn keep_indexes_in_pieces(table: &mut BlockBasedOptions) {
+/// Partitions indexes and filters into blocks that are cached like data. Only their top level is pinned in memory.
+fn partition_indexes(table: &mut BlockBasedOptions) {
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     table.set_partition_filters(true);
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_top_level_index_and_filter(true);
 }
 
-/// Files of about the same size are merged, so that an entry is written as often as the logarithm of their number, and not once for
-/// each flush that comes after it.
-fn merge_by_size(options: &mut rocksdb::Options) {
+/// Selects universal compaction, which merges files of similar size. An entry is then rewritten O(log n) times for n
+/// flushes, instead of once per later flush.
+fn use_universal_compaction(options: &mut rocksdb::Options) {
     options.set_compaction_style(DBCompactionStyle::Universal);
-    options.set_level_zero_file_num_compaction_trigger(MERGED_FILES);
+    options.set_level_zero_file_num_compaction_trigger(SEQUENCE_MERGE_TRIGGER);
     options.set_level_zero_slowdown_writes_trigger(SLOW_AT_FILES);
     options.set_level_zero_stop_writes_trigger(STOP_AT_FILES);
-    // The library's default is to merge all of a family into one file once a month: that takes as much room again, on every node of a
-    // network at about the same time.
+    // Disable RocksDB's default monthly full compaction. It would temporarily double a family's disk usage, on every
+    // node of a network at about the same time.
     options.set_periodic_compaction_seconds(0);
     options.set_ttl(0);
 }
 
-/// With room for few files the newest two or three would be merged again and again.
-fn merge_seldom(options: &mut rocksdb::Options) {
+/// Makes compactions rarer and wider. With a low trigger, the newest two or three files would be merged repeatedly.
+fn widen_compactions(options: &mut rocksdb::Options) {
     let mut merging = UniversalCompactOptions::default();
-    merging.set_min_merge_width(LEAST_MERGED);
-    merging.set_size_ratio(LARGER_BY_PERCENT);
+    merging.set_min_merge_width(MIN_MERGE_WIDTH);
+    merging.set_size_ratio(SIZE_RATIO_PERCENT);
     options.set_universal_compaction_options(&merging);
-    options.set_level_zero_file_num_compaction_trigger(MERGED_RANDOM_FILES);
+    options.set_level_zero_file_num_compaction_trigger(RANDOM_MERGE_TRIGGER);
 }
 
-/// Small entries at random places have small buffers.
+/// Combines several write buffers per flush, because the buffers of random-order families are small.
 fn flush_several_buffers(options: &mut rocksdb::Options) {
-    options.set_min_write_buffer_number_to_merge(RANDOM_BUFFERS_A_FLUSH);
+    options.set_min_write_buffer_number_to_merge(RANDOM_BUFFERS_PER_FLUSH);
     options.set_max_write_buffer_number(MAX_RANDOM_BUFFERS);
 }
 
-/// A block's entries come in the order of their keys, so the place of each is looked for from that of the one before in its group, whose
-/// number takes the first four bytes.
-fn inserting_from_the_last() -> rocksdb::Options {
+/// Starts each memtable insert's search at the previous insert of the same group (the 4-byte key prefix). This is
+/// faster because a block's entries are written in key order.
+fn with_insert_hints() -> rocksdb::Options {
     with_option("memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4")
 }
 
@@ -329,18 +332,18 @@ fn with_option(option: &str) -> rocksdb::Options {
     rocksdb::Options::default().get_options_from_string(option).expect("RocksDB supports the option")
 }
 
-/// Values that come in the order of their keys go to files of their own, and are not written again when their keys are merged: the
-/// keys of several groups lie apart, so merging would write every older block again.
-fn keep_values_apart(options: &mut rocksdb::Options, cache: &Cache) {
+/// Stores large values in blob files, so that compaction rewrites only their keys. Every flush spans the key ranges of
+/// several groups, so compaction would otherwise rewrite all older blocks.
+fn enable_blob_files(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_enable_blob_files(true);
-    options.set_min_blob_size(MIN_APART_BYTES);
+    options.set_min_blob_size(MIN_BLOB_BYTES);
     options.set_blob_file_size(BLOB_FILE_BYTES);
     options.set_blob_cache(cache);
 }
 
-/// Has values leave their keys not at a flush but when the files of several flushes are merged for the first time: each flush would make a file of
-/// values that stays for good. The library can say this only to an instance that is open.
-pub(crate) fn gather_values(db: &DB, families: &[Family]) -> Result<(), rocksdb::Error> {
+/// Moves values to blob files at their first compaction, because otherwise every flush would create a permanent blob
+/// file. The `rocksdb` crate can set this option only on an open instance.
+pub(crate) fn defer_blob_files(db: &DB, families: &[Family]) -> Result<(), rocksdb::Error> {
     let of_sequences = families.iter().filter(|(_, shape)| *shape == Shape::Sequence);
     of_sequences
         .filter_map(|(name, _)| db.cf_handle(name))

@@ -1,6 +1,6 @@
-//! Telling a folder from a copy of it. A validator that went on from an old copy of its consensus log would contradict what it has signed
-//! since. So each start leaves a file in the folder that tells when this very file was made: a copy of it was made at another time, and one
-//! that is written over it tells of an earlier start.
+//! Detection of copied folders. A validator that resumed from an old copy of its consensus log could contradict its
+//! later votes. Each start therefore writes a file that contains its own creation time. The two times differ in a copy
+//! of the file, and also after the file is overwritten with the contents from an earlier start.
 
 use crate::error::StorageError;
 use crate::marker::write_durably;
@@ -9,17 +9,17 @@ use std::io;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-/// The file. Without it, or if it is empty since nobody knew when it was made, the folder counts as the original.
+/// The timestamp file. If it is missing, or empty because its creation time was unknown, the folder counts as original.
 const FILE: &str = "ORIGINAL";
 
-/// Refuses a copy, and marks the folder for the next start. Where the file system does not tell when files were made, nothing is refused.
+/// Refuses a copy, and marks the folder for the next start. Accepts any folder if the file system lacks creation times.
 ///
 /// # Errors
 /// [`StorageError::Copied`], or if the disk fails.
 pub(crate) fn require(folder: &Path) -> Result<(), StorageError> {
     refuse_copy(folder)?;
     let path = folder.join(FILE);
-    write_durably(folder, &path, |file| when_made(file).unwrap_or_default())
+    write_durably(folder, &path, |file| creation_time(file).unwrap_or_default())
         .map_err(|error| StorageError::from_io(&error, &path))
 }
 
@@ -28,8 +28,8 @@ pub(crate) fn refuse_copy(folder: &Path) -> Result<(), StorageError> {
     let failed = |error: io::Error| StorageError::from_io(&error, &path);
     let is_copy = match File::open(&path) {
         Ok(file) => {
-            let told = fs::read_to_string(&path).map_err(failed)?;
-            !told.is_empty() && when_made(&file).is_some_and(|made| told != made)
+            let recorded = fs::read_to_string(&path).map_err(failed)?;
+            !recorded.is_empty() && creation_time(&file).is_some_and(|created| recorded != created)
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => false,
         Err(error) => return Err(failed(error)),
@@ -37,10 +37,10 @@ pub(crate) fn refuse_copy(folder: &Path) -> Result<(), StorageError> {
     if is_copy { Err(StorageError::Copied { folder: folder.to_owned() }) } else { Ok(()) }
 }
 
-/// When a file was made, as far as the file system knows.
-fn when_made(file: &File) -> Option<String> {
-    let made = file.metadata().ok()?.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
-    Some(format!("made {} ns after 1970\n", made.as_nanos()))
+/// A file's creation time as text, if the file system records it.
+fn creation_time(file: &File) -> Option<String> {
+    let created = file.metadata().ok()?.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(format!("made {} ns after 1970\n", created.as_nanos()))
 }
 
 #[cfg(test)]
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_is_refused_until_its_owner_says_that_it_counts() {
+    fn a_copy_is_refused_until_its_timestamp_file_is_deleted() {
         let home = tempfile::tempdir().unwrap();
         let [first, moved, copy] = ["first", "moved", "copy"].map(|name| home.path().join(name));
         let copied = |folder: &Path| Err(StorageError::Copied { folder: folder.to_owned() });

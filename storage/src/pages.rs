@@ -1,7 +1,7 @@
-//! A group's page file, which holds the state tree's pages that are out of memory or part of its checkpoint.
+//! A group's page file, which holds the state tree pages that are evicted from memory or belong to a checkpoint.
 //!
-//! The tree only queues writes and read-ahead, which a background thread performs. A page is never overwritten while the
-//! tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
+//! The tree only queues writes and read-ahead, which a background thread performs. A page is never overwritten while
+//! the tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
 
 mod descriptor;
 mod index;
@@ -36,10 +36,10 @@ const MAX_PREFETCHED: usize = 4_096;
 /// The capacity of the background thread's queue. Further jobs are dropped, since none is required.
 const MAX_JOBS: usize = 64;
 
-/// A page's ID is its offset and its checksum, which also detects a write that the disk lost.
+/// A group's page file. A page's ID is its offset and checksum, so a read also detects a write that the disk lost.
 pub(crate) struct PageFile {
     shared: Arc<Shared>,
-    /// Present while the file is active.
+    /// The background thread and its job queue; `None` while the file is suspended.
     worker: Mutex<Option<(SyncSender<Job>, JoinHandle<()>)>>,
     index_path: PathBuf,
     /// The durable checkpoint, which holds one reference to each of its pages.
@@ -94,8 +94,8 @@ impl fmt::Debug for PageFile {
 }
 
 impl PageFile {
-    /// Opens or creates a group's page file, and leaves it suspended. A damaged checkpoint is ignored, because the tree can
-    /// be rebuilt.
+    /// Opens or creates a group's page file, and leaves it suspended. A damaged checkpoint is ignored, because the tree
+    /// can be rebuilt.
     pub(crate) fn open(
         ledger_dir: &Path,
         group: GroupId,
@@ -159,7 +159,7 @@ impl PageFile {
         lock(&self.saved).as_ref().map(|checkpoint| checkpoint.height)
     }
 
-    /// Writes the queued pages if there is a batch of them.
+    /// Writes the queued pages if there are at least [`WRITE_BATCH`].
     pub(crate) fn write_backlog(&self) -> Result<(), StorageError> {
         let is_due = lock(&self.shared.state).unwritten.len() >= WRITE_BATCH;
         if is_due { self.shared.write_queued() } else { Ok(()) }
@@ -189,7 +189,7 @@ impl PageFile {
         self.release(saved.take())
     }
 
-    /// Frees the pages of the checkpoints that are certainly not durable any more, and shortens the file.
+    /// Frees the pages of the superseded checkpoints (`previous` and `uncertain`), and truncates the file.
     fn release(&self, previous: Option<TreeCheckpoint>) -> Result<(), StorageError> {
         let uncertain = std::mem::take(&mut *lock(&self.uncertain));
         previous.iter().chain(&uncertain).for_each(|old| self.for_each_extent(old, Extents::release));
@@ -201,7 +201,7 @@ impl PageFile {
     /// Reads every page of the durable checkpoint, and fails at the first damaged one.
     pub(crate) fn verify(&self) -> Result<(), StorageError> {
         let file = self.shared.file()?;
-        // Holding references lets a new checkpoint be committed meanwhile.
+        // This takes references to the pages, so a new checkpoint can safely be committed during the check.
         let Some(checkpoint) = self.checkpoint() else { return Ok(()) };
         let result = checkpoint
             .pages()
@@ -262,7 +262,7 @@ impl Shared {
                 && !state.unwritten.contains_key(&offset)
                 && !state.prefetched.contains_key(&id.0)
         };
-        // The page may have been freed since the hint, so a failed read means nothing.
+        // The page may have been freed since the prefetch request, so read errors are ignored.
         if !is_wanted(&lock(&self.state)) || self.read(id, &mut page).is_err() {
             return;
         }
@@ -329,7 +329,7 @@ impl PageStore for PageFile {
         match prefetched {
             Some(read) => page.copy_from_slice(&read),
             None => self.shared.read(id, page).unwrap_or_else(|error| {
-                // Without the checkpoint, the next start rebuilds the tree instead of meeting the same page.
+                // Delete the checkpoint, so that the next start rebuilds the tree instead of failing on this page.
                 index::remove(&self.index_path).ok();
                 self.fail(error)
             }),

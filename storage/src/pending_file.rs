@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// A file that is written as `NAME.partial`, and deleted unless it is committed.
 ///
-/// The fixed name lets a retry replace what a crash left, and a lock keeps two writers from sharing it.
+/// The fixed name lets a retry replace the leftover of a crash, and a lock keeps two writers from sharing the file.
 #[derive(Debug)]
 pub struct PendingFile {
     file: File,
@@ -20,7 +20,7 @@ impl PendingFile {
     /// Starts a file with the permissions `mode`, less the umask.
     ///
     /// # Errors
-    /// If the system refuses, or another process is writing the same file.
+    /// If an I/O operation fails, or another process is writing the same file.
     pub fn create(path: &Path, mode: u32) -> Result<PendingFile, StorageError> {
         let temporary = partial(path);
         let create = || {
@@ -87,7 +87,7 @@ mod tests {
     use std::io::Write as _;
 
     #[test]
-    fn only_a_commit_changes_the_file_and_only_to_what_its_writer_wrote() {
+    fn the_target_changes_only_when_a_writer_commits_its_own_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("backup");
         let start = || PendingFile::create(&path, 0o600);

@@ -1,4 +1,4 @@
-//! A staged ledger database that [replaces](crate::switch) the current one, and a copy of the current one.
+//! Staging of a ledger database that [replaces](crate::switch) the current database, and hard-link copies of a ledger.
 
 use crate::database::{FOLDER, LedgerDb};
 use crate::error::StorageError;
@@ -17,7 +17,7 @@ pub struct StagedLedger {
     staging: Staging,
 }
 
-/// Deletes an uncommitted database. It is declared after the database, and so dropped after it has closed.
+/// Deletes an uncommitted database on drop. It is the last field of [`StagedLedger`], so the database closes first.
 #[derive(Debug)]
 struct Staging {
     folder: PathBuf,
@@ -50,7 +50,7 @@ impl StagedLedger {
         &self.db
     }
 
-    /// Puts the new database in place, and returns the folder that holds the old one, if there was one.
+    /// Puts the new database in place, and returns the folder that holds the replaced database, if any.
     ///
     /// # Errors
     /// If the disk fails. The old database is then intact, or the next opening completes the switch.
@@ -67,7 +67,7 @@ impl StagedLedger {
 }
 
 impl LedgerDb {
-    /// Keeps the database as it is now, made of hard links, and returns the copy's folder.
+    /// Copies the current database with hard links, and returns the copy's folder.
     ///
     /// # Errors
     /// If the disk fails.

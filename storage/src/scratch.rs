@@ -21,11 +21,11 @@ pub struct ScratchFile {
 }
 
 impl ScratchFile {
-    /// Creates a file on the disk of `dir`. Appending fails before less than `min_free_bytes` are free there, so that it
-    /// cannot stop a running node.
+    /// Creates a file on the disk of `dir`. An append fails if it would leave less than `min_free_bytes` free, so that
+    /// the file cannot fill the disk of a running node.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// If an I/O operation fails.
     pub fn create(dir: &Path, min_free_bytes: u64) -> Result<ScratchFile, StorageError> {
         let file = tempfile::tempfile_in(dir).map_err(|error| StorageError::from_io(&error, dir))?;
         Ok(ScratchFile { file, dir: dir.to_owned(), length: 0, min_free_bytes, next_check: 0 })
@@ -36,7 +36,7 @@ impl ScratchFile {
     }
 }
 
-/// Returns `offered` if this process can create temporary files there and it has more free space than `own`, or else `own`.
+/// Returns `offered` if it accepts temporary files and has more free space than `own`; otherwise `own`.
 pub fn roomiest_folder<'a>(own: &'a Path, offered: Option<&'a Path>) -> &'a Path {
     let free = |dir: &Path| tempfile::tempfile_in(dir).and_then(|_| fs4::available_space(dir)).unwrap_or(0);
     offered.filter(|offered| free(offered) > free(own)).unwrap_or(own)
@@ -45,7 +45,7 @@ pub fn roomiest_folder<'a>(own: &'a Path, offered: Option<&'a Path>) -> &'a Path
 /// Fails unless writing `bytes` in `dir` leaves `min_free_bytes` free.
 ///
 /// # Errors
-/// [`StorageError::Full`], or if the system cannot tell.
+/// [`StorageError::Full`], or if the free space cannot be determined.
 pub fn require_space(dir: &Path, bytes: u64, min_free_bytes: u64) -> Result<(), StorageError> {
     let free = fs4::available_space(dir).map_err(|error| StorageError::from_io(&error, dir))?;
     if free >= bytes.saturating_add(min_free_bytes) {

@@ -13,7 +13,7 @@ use witan_types::{ChainId, GroupId, PublicKey};
 
 const STATES: &str = "states";
 const FAMILIES: [Family; 2] = [("default", Shape::Small), (STATES, Shape::Small)];
-/// The state is read only at startup.
+/// The block cache is small, because the state is read only at startup.
 const CACHE_BYTES: usize = 1024 * 1024;
 
 /// A validator key and a group, with the signer's state for them.
@@ -37,7 +37,7 @@ impl SignerStore {
     /// Opens the database in `dir`, or creates an empty one.
     ///
     /// # Errors
-    /// If it is in use, damaged, a copy, of a newer format or of another chain.
+    /// If the database is in use, damaged, a copy, of a newer format or of another chain.
     pub fn open(dir: &Path, chain: ChainId) -> Result<SignerStore, StorageError> {
         Instance::inspect(dir, Role::Signer, &FAMILIES, &formats::SIGNER)?;
         let instance = Instance::open(

@@ -1,10 +1,10 @@
-//! The snapshot file format, which also stages a download.
+//! The snapshot file format, which is also used to stage downloads.
 //!
 //! A file is a tag followed by frames: a little-endian 32-bit length, a CRC-32 of the payload, and the payload. The
-//! first frame is the [`Manifest`], and each further one is a [`Part`]. The groups follow each other in the manifest's
-//! order, each starting with its head. Seals authenticate the contents, and the checksums only tell damage from forgery.
+//! first frame is the [`Manifest`], and each later frame is a [`Part`]. Groups follow in the manifest's order, each
+//! starting with its head. Seals authenticate the contents; the checksums only distinguish damage from forgery.
 //!
-//! The root group's head has a link for every epoch, so only the frame's length field limits it.
+//! The root group's head has a link for every epoch, so its size is limited only by the frame's length field.
 
 use crate::error::StorageError;
 use crate::files::sync_parent;
@@ -19,7 +19,7 @@ use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, Height, Wire};
 
 /// The start of every version's tag.
-const FAMILY: &[u8] = b"witan-snapshot-";
+const TAG_PREFIX: &[u8] = b"witan-snapshot-";
 /// The tag of this version.
 const TAG: &[u8; 17] = b"witan-snapshot-1\n";
 const FRAME_HEADER_BYTES: u64 = 8;
@@ -27,7 +27,7 @@ const FRAME_HEADER_BYTES: u64 = 8;
 /// The table of contents.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Manifest {
-    /// The chain.
+    /// The chain that the snapshot belongs to.
     pub chain: ChainId,
     /// The groups in ascending order, with the heights of their states.
     #[borsh(deserialize_with = "bounded::<MAX_GROUP_IDS, _, _>")]
@@ -52,7 +52,7 @@ impl Manifest {
 /// The reason that a file cannot be read as a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// The system refused.
+    /// An I/O operation failed.
     #[error("it cannot be read: {0}")]
     Io(#[from] io::Error),
     /// The file lacks the tag.
@@ -74,7 +74,7 @@ pub enum FileError {
 pub struct SnapshotReader {
     file: BufReader<File>,
     offset: u64,
-    /// The length of a regular file. That of a pipe is unknown.
+    /// The length of a regular file; `None` for a pipe.
     length: Option<u64>,
     /// The size limit of the next frame.
     max_bytes: usize,
@@ -84,7 +84,7 @@ impl SnapshotReader {
     /// Opens a file and reads its manifest.
     ///
     /// # Errors
-    /// If it does not start like a snapshot.
+    /// If the input does not start with a valid tag and manifest.
     pub fn open(path: &Path) -> Result<(SnapshotReader, Manifest), FileError> {
         SnapshotReader::new(File::open(path)?)
     }
@@ -92,7 +92,7 @@ impl SnapshotReader {
     /// Reads the manifest from an open file or pipe.
     ///
     /// # Errors
-    /// If it does not start like a snapshot.
+    /// If the input does not start with a valid tag and manifest.
     pub fn new(file: File) -> Result<(SnapshotReader, Manifest), FileError> {
         let (metadata, mut tag) = (file.metadata()?, Vec::new());
         let mut reader = SnapshotReader {
@@ -108,7 +108,7 @@ impl SnapshotReader {
                 return Err(FileError::Truncated(reader.offset));
             }
             tag if tag
-                .strip_prefix(FAMILY)
+                .strip_prefix(TAG_PREFIX)
                 .and_then(<[u8]>::first)
                 .is_some_and(|version| matches!(version, b'2'..=b'9')) =>
             {
@@ -117,7 +117,7 @@ impl SnapshotReader {
             _ => return Err(FileError::NotASnapshot),
         }
         let manifest: Manifest = reader.frame()?;
-        // A damaged length must not make the reader load a file that cannot hold such a frame.
+        // Cap the frame size by the file size, so that a damaged length beyond it does not load the whole file.
         let available = reader.length.and_then(|length| usize::try_from(length).ok()).unwrap_or(usize::MAX);
         reader.max_bytes = manifest.max_head_bytes().min(available.max(Part::MAX_BYTES));
         Ok((reader, manifest))
@@ -131,7 +131,7 @@ impl SnapshotReader {
         self.frame()
     }
 
-    /// The end of the last frame that was read, and the length of the file. For a pipe, both are the former.
+    /// The offset after the last frame read, and the length of the file. For a pipe, both values are the offset.
     pub fn position(&self) -> (u64, u64) {
         (self.offset, self.length.unwrap_or(self.offset))
     }
@@ -139,7 +139,7 @@ impl SnapshotReader {
     /// Reads to the end of the input, and counts the bytes after the last frame, up to `limit`.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// If an I/O operation fails.
     pub fn count_rest(self, limit: u64) -> Result<u64, FileError> {
         Ok(io::copy(&mut self.file.take(limit), &mut io::sink())?)
     }
@@ -259,7 +259,7 @@ pub fn write_atomically<E: From<StorageError>>(
     Ok(pending.commit()?)
 }
 
-/// Writes an unnamed temporary file in `dir` through `write`. Returns its length, and the file at its start.
+/// Writes an unnamed temporary file in `dir` through `write`. Returns its length and the rewound file.
 ///
 /// # Errors
 /// If `write` or the disk fails.

@@ -1,7 +1,7 @@
-//! Compaction, which returns the space of pruned data.
+//! Compaction, which reclaims the space of pruned data.
 //!
-//! A compaction frees its input only after it has written what is still live. Each one therefore starts only if that
-//! fits, and the space that it returns makes room for the next.
+//! A compaction frees its input only after it has rewritten the live data. It therefore starts only if that data fits
+//! on the disk, and the reclaimed space makes room for the next compaction.
 
 mod blobs;
 mod live;
@@ -16,9 +16,9 @@ use crate::storage::Storage;
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 use std::fs;
 
-/// Left free by a compaction, for errors of estimation.
+/// The space that a compaction leaves free, to allow for estimation errors.
 const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
-/// Bounds a wait for background jobs, of which a busy ledger always has some.
+/// The timeout of a wait for background jobs, because a busy ledger is never without them.
 const DELETION_WAIT_MICROS: u64 = 5_000_000;
 
 /// Measures the bytes that a compaction may write now.
@@ -57,14 +57,14 @@ impl LedgerDb {
     /// The free bytes of the ledger's disk beyond `min_free_bytes`.
     ///
     /// # Errors
-    /// If the system cannot tell.
+    /// If the free space cannot be determined.
     pub fn room(&self, min_free_bytes: u64) -> Result<u64, StorageError> {
         let free =
             fs4::available_space(self.dir()).map_err(|error| StorageError::from_io(&error, self.dir()))?;
         Ok(free.saturating_sub(min_free_bytes))
     }
 
-    /// Postpones the background compactions that would write more than `room` bytes. Call it as the room changes.
+    /// Postpones background compactions that would write more than `room` bytes. Call it when the free space changes.
     ///
     /// # Errors
     /// If the disk fails.
@@ -72,10 +72,10 @@ impl LedgerDb {
         merges::limit(&self.instance, &families::FAMILIES, room)
     }
 
-    /// Like [`LedgerDb::reclaim`], but a part that is left is an error.
+    /// Like [`LedgerDb::reclaim`], but fails if any part is skipped for lack of space.
     ///
     /// # Errors
-    /// [`StorageError::Full`] in that case, or if the disk fails. No data is lost.
+    /// [`StorageError::Full`] if a part is skipped; otherwise if the disk fails. No data is lost.
     pub fn compact(&self, min_free_bytes: u64) -> Result<(), StorageError> {
         let reason =
             format!("a part of the ledger cannot be compacted while {min_free_bytes} bytes stay free");
@@ -84,13 +84,13 @@ impl LedgerDb {
             .ok_or(StorageError::Full { path: self.dir().into(), reason })
     }
 
-    /// Rewrites the ledger without its pruned data, while `min_free_bytes` stay free. Returns false if a part was left,
-    /// because its live data does not fit.
+    /// Rewrites the ledger without its pruned data, keeping `min_free_bytes` free. Returns false if a part was skipped
+    /// because its live data does not fit on the disk.
     ///
     /// # Errors
     /// If the disk fails. No data is lost.
     pub fn reclaim(&self, min_free_bytes: u64) -> Result<bool, StorageError> {
-        // A running node stops at its minimum, and the blocks that arrive meanwhile grow with the compaction's size.
+        // Reserve a quarter for blocks that arrive during the compaction: a running node stops at `min_free_bytes`.
         let usable = |room: u64| if min_free_bytes > 0 { room / 4 * 3 } else { room };
         self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)).map(usable))
     }
@@ -102,7 +102,7 @@ impl LedgerDb {
             db.flush_cf(self.instance.family(name)).map_err(|error| self.instance.error(&error))?;
         }
         let pruned_at = db.latest_sequence_number();
-        // Blob files return the most space for the least room.
+        // Start with the blob-backed families, which reclaim the most space for the least temporary space.
         left.sort_by_key(|(name, shape)| (*shape != Shape::Sequence, self.instance.table_bytes(name)));
         self.await_deletions();
         while !left.is_empty() {
@@ -121,7 +121,7 @@ impl LedgerDb {
                 break;
             }
         }
-        // The library does not return a compaction's error, but after an I/O error the database refuses writes.
+        // The library hides compaction errors. Probe with an empty write, which fails after any I/O error.
         self.instance.write(rocksdb::WriteBatch::new(), true)?;
         Ok(left.is_empty())
     }
@@ -130,7 +130,7 @@ impl LedgerDb {
     fn await_deletions(&self) {
         let mut options = rocksdb::WaitForCompactOptions::default();
         options.set_timeout(DELETION_WAIT_MICROS);
-        // After a timeout the room is only underestimated, and the next write reports a disk error.
+        // Ignore errors: a timeout only underestimates the free space, and the next write reports a disk error.
         self.instance.db().wait_for_compact(&options).ok();
     }
 

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use witan_types::{ChainId, GroupId};
 
-/// Both instances of one node, open. While it (or a handle from it) lives, no other process can open the directory.
+/// A node's two open databases. No other process can open the directory while this value or any of its handles exists.
 #[derive(Clone)]
 pub struct Storage {
     dir: PathBuf,
@@ -34,12 +34,12 @@ impl fmt::Debug for Storage {
 }
 
 impl Storage {
-    /// Opens both instances under `dir`, or creates them. A record cut short at the end of a write-ahead log, the
-    /// trace of a crash, is dropped. An older format is migrated first, with progress as `tracing` events at level `info`; an
-    /// interrupted migration resumes.
+    /// Opens or creates both instances under `dir`. A torn record that a crash left at the end of a write-ahead log is
+    /// dropped. An older format is migrated first, with progress as `tracing` events at level `info`; an interrupted
+    /// migration resumes.
     ///
     /// # Errors
-    /// If the directory is in use, was written by a newer version or before the first release, is damaged, or the system refuses.
+    /// If the directory is in use, damaged, or written by a newer or pre-release version, or if the disk fails.
     pub fn open(dir: &Path, options: Options) -> Result<Storage, StorageError> {
         Storage::open_formats(
             dir,
@@ -71,7 +71,7 @@ impl Storage {
         Ok(Storage { dir: dir.to_path_buf(), consensus, log, ledger })
     }
 
-    /// Marks a new directory as `chain`'s, durably; accepts one that is already. Call it before anything else.
+    /// Durably records `chain` in a new directory, or checks it in an existing directory. Call this first.
     ///
     /// # Errors
     /// [`StorageError::OtherChain`] if either instance is another chain's, or if the disk fails.
@@ -80,7 +80,7 @@ impl Storage {
         self.ledger.instance.set_chain(chain)
     }
 
-    /// Refuses a consensus log that was copied here, be it from a backup: for nodes that vote.
+    /// Refuses a consensus log that was copied or restored from a backup. Voting nodes must call this.
     ///
     /// # Errors
     /// [`StorageError::Copied`], or if the disk fails.
@@ -111,16 +111,16 @@ impl Storage {
     /// Free bytes for this user on the fuller of the file systems that hold the ledger and the consensus log.
     ///
     /// # Errors
-    /// If the system can't tell.
+    /// If the free space cannot be determined.
     pub fn free_bytes(&self) -> Result<u64, StorageError> {
         self.fullest_folder().map(|(_, free)| free)
     }
 
-    /// The folder of the ledger or of the consensus log, whichever has less space left, with its free bytes. Each may be a link to
-    /// another disk, or a mount point. Costs little, however many files there are.
+    /// The folder of the ledger or the consensus log, whichever has less free space, with its free bytes. Either may be
+    /// a link to another disk, or a mount point. The call is cheap regardless of the number of files.
     ///
     /// # Errors
-    /// If the system can't tell.
+    /// If the free space cannot be determined.
     pub fn fullest_folder(&self) -> Result<(&Path, u64), StorageError> {
         let free = |dir: &Path| fs4::available_space(dir).map_err(|error| StorageError::from_io(&error, dir));
         let (ledger, log) = (self.ledger.dir(), self.consensus.dir());

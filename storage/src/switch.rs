@@ -1,8 +1,8 @@
 //! Replacement of the whole ledger database, atomic under a crash at any point.
 //!
-//! The new database is built in a subfolder of the ledger's folder, which may itself be a mount point and cannot be
-//! renamed. Renaming that subfolder commits the restore. The files then change places in two repeatable phases, which
-//! the next opening finishes if they are interrupted.
+//! The new database is built in a subfolder, because the ledger's folder may be a mount point, which cannot be renamed.
+//! Renaming the subfolder commits the restore. Two idempotent phases then move the old files out and the new files in.
+//! If they are interrupted, the next opening finishes them.
 
 use crate::error::StorageError;
 use crate::files::{remove_if_present, rename_durably, sync_parent};

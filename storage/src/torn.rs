@@ -1,9 +1,9 @@
-//! Tells a torn last write from damage in the consensus log's write-ahead log.
+//! Distinguishes a torn last write from damage in the consensus log's write-ahead log.
 //!
-//! Each write is synced before the next begins, so a crash can tear only the last record, and no message rests on it. A torn
-//! record is truncated, or has sectors that were never written and read as zeros. RocksDB gets both directions wrong: it refuses
-//! a record with unwritten sectors, and it takes a damaged length or a zeroed header for the end of the log and silently drops the
-//! synced records behind it.
+//! Each write is synced before the next begins, so a crash can tear only the last record, on which no sent message
+//! depends. A torn record is truncated, or has unwritten sectors that read as zeros. RocksDB misjudges both cases: it
+//! refuses a record with unwritten sectors, and it treats a damaged length or a zeroed header as the end of the log,
+//! silently dropping the synced records after it.
 
 mod scan;
 
@@ -17,8 +17,9 @@ use std::path::{Path, PathBuf};
 /// Verifies every write-ahead log in `dir`. Writes nothing, because another process may own the directory.
 ///
 /// # Errors
-/// [`StorageError::Corrupt`] if the disk fails, or for damage that recovery must not see. In the consensus log that is anything
-/// but a torn last record. The ledger recovers to the record before the damage, unless RocksDB's reader would loop on it forever.
+/// If the disk fails, or [`StorageError::Corrupt`] for damage that RocksDB's recovery would mishandle. In the consensus
+/// log, that is anything but a torn last record. In the ledger, it is only a header on which RocksDB would loop
+/// forever; after other damage, the ledger recovers to the preceding record.
 pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> {
     let logs = logs(dir)?;
     for log in &logs {
@@ -60,7 +61,7 @@ impl TornEnd {
     /// Cuts the last record off the newest log in `dir`, if it is torn.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// If the disk fails.
     pub(crate) fn cut(dir: &Path) -> Result<Option<TornEnd>, StorageError> {
         let Some(log) = logs(dir)?.pop() else { return Ok(None) };
         let failed = |error: io::Error| StorageError::from_io(&error, &log);
@@ -72,10 +73,10 @@ impl TornEnd {
         Ok(Some(TornEnd { log, bytes }))
     }
 
-    /// Puts it back: something else is wrong, too.
+    /// Restores the torn record. Used when opening still fails, so that a refused log stays unchanged.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// If the disk fails.
     pub(crate) fn put_back(&self) -> Result<(), StorageError> {
         let file = OpenOptions::new().append(true).open(&self.log);
         let put = file.and_then(|mut file| file.write_all(&self.bytes).and_then(|()| file.sync_all()));
@@ -92,7 +93,7 @@ fn logs(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
         let is_empty = fs::metadata(path).is_ok_and(|metadata| metadata.len() == 0);
         path.extension().is_some_and(|extension| extension == "log") && is_numbered && !is_empty
     });
-    // Numbers are padded to six digits only.
+    // Sort by length first, because file numbers are padded to only six digits.
     logs.sort_by(|one, other| (one.as_os_str().len(), one).cmp(&(other.as_os_str().len(), other)));
     Ok(logs)
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use witan_ledger::{PageStore, Paging};
 use witan_types::GroupId;
 
-/// Each file is opened on first use.
+/// The page files of all groups, each opened on first use.
 pub(crate) struct Trees {
     files: Mutex<BTreeMap<GroupId, Arc<PageFile>>>,
     options: Options,

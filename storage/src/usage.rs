@@ -7,7 +7,7 @@ use crate::families::{
 };
 use crate::files::bytes_under;
 use crate::keys;
-use crate::options::MIN_APART_BYTES;
+use crate::options::MIN_BLOB_BYTES;
 use crate::pages;
 use crate::switch;
 use std::collections::BTreeMap;
@@ -47,7 +47,9 @@ fn share_out(
     let (mut left, mut weight_left) = (bytes, weights.iter().sum::<u128>());
     for (total, weight) in totals.values_mut().zip(weights) {
         let share = u64::try_from(u128::from(left) * weight / weight_left).unwrap_or(left);
-        (*total, left, weight_left) = (*total + share, left - share, weight_left - weight);
+        *total += share;
+        left -= share;
+        weight_left -= weight;
     }
     Ok(())
 }
@@ -96,18 +98,18 @@ impl LedgerDb {
     /// Estimates a group's bytes in the history's blob files from its first entries.
     fn history_blob_weight(&self, group: GroupId) -> Result<u128, StorageError> {
         let ((start, end), tables) = (keys::group_range(group), self.weight(HISTORY, group)?);
-        let (mut apart, mut inline, mut iterator) = (1, 1, self.instance.iterate(HISTORY, Some(end)));
+        let (mut in_blobs, mut inline, mut iterator) = (1, 1, self.instance.iterate(HISTORY, Some(end)));
         iterator.seek(start);
         for _ in 0..SAMPLES {
             let Some((key, value)) = iterator.item() else {
-                return self.instance.finish(&iterator).map(|()| apart);
+                return self.instance.finish(&iterator).map(|()| in_blobs);
             };
-            let large = if value.len() as u64 >= MIN_APART_BYTES { value.len() } else { 0 };
-            apart += large as u128;
+            let large = if value.len() as u64 >= MIN_BLOB_BYTES { value.len() } else { 0 };
+            in_blobs += large as u128;
             inline += (key.len() + value.len() - large) as u128;
             iterator.next();
         }
-        Ok(apart * tables.max(inline) / inline)
+        Ok(in_blobs * tables.max(inline) / inline)
     }
 
     /// A positive number proportional to a group's bytes in a family. RocksDB's estimate omits blob files, so the

@@ -5,7 +5,7 @@ use crate::snapshots::{GROUP, append, execute, ledger, noise, open, own, prune};
 use witan_storage::{LedgerDb, LedgerStore};
 use witan_types::{Height, Op};
 
-/// A store in format 11, which a block without the index of signers brings about.
+/// A store with the signer index disabled, so that its first block with receipts raises the format to 11.
 fn compact(db: &LedgerDb) -> LedgerStore {
     db.ledger(GROUP).indexing_signers(false)
 }
@@ -40,7 +40,7 @@ fn compact_blocks_stay_whole_through_reopening_a_rewind_and_pruning() {
 }
 
 #[test]
-fn the_gap_in_the_index_of_signers_ends_with_the_blocks_that_are_dropped() {
+fn rewind_and_discard_update_the_unindexed_height() {
     let dir = tempfile::tempdir().unwrap();
     let store = compact(&open(dir.path()));
     let mut ledger = ledger(&store);
@@ -54,7 +54,7 @@ fn the_gap_in_the_index_of_signers_ends_with_the_blocks_that_are_dropped() {
 }
 
 #[test]
-fn a_small_value_is_no_longer_stored_in_its_block() {
+fn compact_blocks_do_not_duplicate_small_values() {
     let bytes = |store: fn(&LedgerDb) -> LedgerStore| {
         let dir = tempfile::tempdir().unwrap();
         let db = open(dir.path());

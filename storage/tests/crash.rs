@@ -1,4 +1,4 @@
-//! Crashes, damaged files and foreign directories: cut what was never promised, refuse the rest with its name.
+//! Crashes, damaged files and foreign directories. Torn writes are dropped, and errors name the affected path.
 
 use crate::common::{CHAIN, GROUP, assert_whole, open, plain_commit};
 use std::fs;
@@ -12,7 +12,7 @@ const RECORD_BYTES: usize = 1000;
 const PAGE_BYTES: usize = 4096;
 const SECTOR_BYTES: usize = 512;
 
-/// Copies the directory as it is while the node runs: what a `kill -9` leaves behind.
+/// Copies an open data directory, which simulates the state after `kill -9`.
 fn copy_as_killed(from: &Path) -> tempfile::TempDir {
     let to = tempfile::tempdir().unwrap();
     for instance in ["consensus", "ledger"] {
@@ -25,7 +25,7 @@ fn copy_as_killed(from: &Path) -> tempfile::TempDir {
     to
 }
 
-/// The newest non-empty file with this ending.
+/// The newest non-empty file with this extension.
 fn newest(dir: &Path, extension: &str) -> PathBuf {
     let files = fs::read_dir(dir).unwrap().map(|file| file.unwrap().path());
     files
@@ -81,7 +81,7 @@ fn a_killed_node_finds_every_committed_block_and_record() {
 }
 
 #[test]
-fn wherever_the_ledgers_log_is_cut_a_whole_number_of_blocks_is_left_and_the_rest_can_follow() {
+fn a_truncated_ledger_wal_recovers_whole_blocks_and_accepts_more() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     write_blocks(&storage, 0..8);
@@ -116,7 +116,7 @@ fn a_torn_record_at_the_end_of_the_consensus_log_is_cut() {
     }
 }
 
-/// Sets a page to zeros, as it is if it was never written.
+/// Zeroes a page, as if it had never been written.
 fn lose_page(path: &Path, page: usize) {
     let mut bytes = fs::read(path).unwrap();
     let end = bytes.len().min((page + 1) * PAGE_BYTES);
@@ -124,9 +124,9 @@ fn lose_page(path: &Path, page: usize) {
     fs::write(path, bytes).unwrap();
 }
 
-/// A file may have its new length before all of its pages.
+/// A file's new length may reach the disk before all of its pages do.
 #[test]
-fn whichever_page_of_the_last_record_is_missing_the_consensus_log_opens_without_it() {
+fn the_consensus_log_drops_a_last_record_with_any_page_missing() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let large = |seq: u64| {
@@ -153,7 +153,7 @@ fn whichever_page_of_the_last_record_is_missing_the_consensus_log_opens_without_
         lose_page(&newest(&copy.path().join("consensus"), "log"), page);
         assert_eq!(records(copy.path()), Ok(6), "page {page}");
     }
-    // The page that it shares with the one before had been written up to there.
+    // In the page shared with the previous record, only the last record's bytes can be lost.
     let copy = copy_as_killed(dir.path());
     let log = newest(&copy.path().join("consensus"), "log");
     let mut bytes = fs::read(&log).unwrap();
@@ -177,7 +177,7 @@ fn records_after(dir: &Path, damage: impl FnOnce(&mut Vec<u8>)) -> Result<usize,
     Ok(opened?.consensus_log().load(GROUP, EPOCH)?.len())
 }
 
-/// Commits each value as one record. Returns where each starts in the write-ahead log, and where the last one ends.
+/// Commits each value as one record. Returns each record's offset in the write-ahead log, followed by the end offset.
 fn write_values(dir: &Path, storage: &Storage, values: Vec<Vec<u8>>) -> Vec<usize> {
     let length = || fs::read(newest(&dir.join("consensus"), "log")).unwrap().len();
     let mut offsets = vec![length()];
@@ -191,7 +191,7 @@ fn write_values(dir: &Path, storage: &Storage, values: Vec<Vec<u8>>) -> Vec<usiz
 }
 
 #[test]
-fn whichever_sector_of_the_last_record_is_missing_the_consensus_log_opens_without_it() {
+fn the_consensus_log_drops_a_last_record_with_any_sector_missing() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     // The last record spans two of the log's 32 KiB blocks.
@@ -274,7 +274,7 @@ fn damage_in_the_middle_of_the_consensus_log_stops_the_node_and_names_the_file()
 }
 
 #[test]
-fn a_hole_in_the_ledgers_log_takes_it_back_to_the_last_whole_block_before_it() {
+fn a_damaged_ledger_wal_recovers_to_the_last_block_before_the_damage() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     write_blocks(&storage, 0..50);
@@ -289,7 +289,7 @@ fn a_hole_in_the_ledgers_log_takes_it_back_to_the_last_whole_block_before_it() {
     assert_whole(&open(copy.path()).unwrap().ledger(GROUP), 49);
 }
 
-/// RocksDB's recovery never ends at a header that claims a kind of recycled logs.
+/// RocksDB's recovery loops forever on a header with a record kind that only recycled logs use.
 #[test]
 fn a_damaged_record_kind_in_the_ledgers_log_is_refused_or_recovered_from() {
     let dir = tempfile::tempdir().unwrap();
@@ -317,7 +317,7 @@ fn a_damaged_record_kind_in_the_ledgers_log_is_refused_or_recovered_from() {
     }
 }
 
-/// Reopening moves what the write-ahead log held into sorted files.
+/// Reopens the storage, which flushes the write-ahead log to table files.
 fn reopened(dir: &Path) {
     drop(open(dir).unwrap());
     drop(open(dir).unwrap());
@@ -381,7 +381,7 @@ fn a_block_lost_below_the_tip_is_noticed() {
 }
 
 #[test]
-fn an_instance_that_lost_its_head_is_not_taken_for_a_new_one() {
+fn an_instance_without_its_current_file_is_reported_as_corrupt() {
     let dir = tempfile::tempdir().unwrap();
     write_records(&open(dir.path()).unwrap(), 0..3);
     let current = dir.path().join("consensus/CURRENT");
@@ -403,7 +403,7 @@ fn a_lost_sorted_file_is_noticed() {
 }
 
 #[test]
-fn the_directory_of_another_chain_is_refused_by_name() {
+fn the_directory_of_another_chain_is_refused_with_both_chain_ids() {
     let dir = tempfile::tempdir().unwrap();
     drop(open(dir.path()).unwrap());
     let other = ChainId(Hash([9; 32]));
@@ -452,7 +452,7 @@ fn a_newer_format_is_refused_before_anything_is_read() {
 }
 
 #[test]
-fn an_older_format_is_refused_with_what_to_do() {
+fn an_older_format_is_refused_with_advice() {
     let refused = |dir: &Path| {
         let error = open(dir).unwrap_err();
         assert_eq!(error, StorageError::OlderFormat { dir: dir.join("ledger"), known: 3 });

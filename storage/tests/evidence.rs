@@ -1,4 +1,4 @@
-//! Evidence survives a restart, the first of each kind is kept, and there is never more than so much of it.
+//! Evidence survives a restart, only the first record of each kind is kept, and the total is bounded.
 
 use crate::common::open;
 use witan_storage::{
@@ -33,7 +33,7 @@ fn all(storage: &Storage) -> Vec<StoredEvidence> {
 }
 
 #[test]
-fn evidence_survives_a_restart_and_is_listed_in_order_from_any_place_on() {
+fn evidence_survives_a_restart_and_is_listed_in_order_from_any_key() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let kept =
@@ -66,7 +66,7 @@ fn the_first_of_each_kind_is_kept_also_across_a_restart() {
 }
 
 #[test]
-fn one_liar_does_not_take_the_room_of_others_and_there_is_a_bound_in_all() {
+fn evidence_is_bounded_per_validator_and_in_total() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let kinds = |validator| (0..20).map(move |kind| evidence(1, validator, &format!("kind {kind:02}"), 1));
@@ -79,7 +79,7 @@ fn one_liar_does_not_take_the_room_of_others_and_there_is_a_bound_in_all() {
 }
 
 #[test]
-fn what_is_too_long_is_not_kept_and_costs_what_comes_with_it_nothing() {
+fn oversized_evidence_is_dropped_without_affecting_its_batch() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let mut long = evidence(1, 0, "a", 1);

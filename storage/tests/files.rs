@@ -1,4 +1,4 @@
-//! How the ledger's files grow in number.
+//! The ledger's files: their number, compression and compaction settings, and the free space on their disks.
 
 use crate::common::{GROUP, commit_of, entry, open};
 use std::fs;
@@ -7,7 +7,7 @@ use witan_types::{Height, Key, sha256};
 
 const VALUE_BYTES: usize = 50_000;
 const BLOCKS: u8 = 120;
-const KEYS_A_BLOCK: u32 = 10;
+const KEYS_PER_BLOCK: u32 = 10;
 
 fn files_ending(dir: &Path, ending: &'static str) -> impl Iterator<Item = PathBuf> {
     let files = fs::read_dir(dir.join("ledger")).unwrap().map(|file| file.unwrap().path());
@@ -20,7 +20,7 @@ fn value(block: u8) -> Vec<u8> {
 }
 
 #[test]
-fn a_value_that_compresses_is_never_written_whole() {
+fn a_large_compressible_value_is_only_written_compressed() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
     let (key, held) = (Key::from("key"), Some(entry(0, 1, &[7; VALUE_BYTES])));
@@ -30,7 +30,7 @@ fn a_value_that_compresses_is_never_written_whole() {
     assert_eq!(ledger.entry_at(&key, 0), held);
 }
 
-/// The optimized binary's RocksDB has no compression library. That of a development build may have, and then uses it by default.
+/// The release build's RocksDB has no compression library. A development build's may, and would compress by default.
 #[test]
 fn rocksdb_compresses_nothing() {
     let dir = tempfile::tempdir().unwrap();
@@ -49,7 +49,7 @@ fn rocksdb_compresses_nothing() {
     }
 }
 
-/// Such files stay as long as the chain: with one a flush a busy node would have millions after some months.
+/// Blob files last as long as their blocks. With one file per flush, a busy node would have millions within months.
 #[test]
 fn values_of_several_flushes_share_a_file() {
     let dir = tempfile::tempdir().unwrap();
@@ -60,10 +60,10 @@ fn values_of_several_flushes_share_a_file() {
             let key = Key::from(format!("key {index}").as_str());
             (key, Some(entry(Height::from(block), index, &value(block))))
         };
-        let changes = (0..KEYS_A_BLOCK).map(written).collect();
+        let changes = (0..KEYS_PER_BLOCK).map(written).collect();
         ledger.write_blocks(&[commit_of(GROUP, Height::from(block), changes, 0)], &[]).unwrap();
     }
-    // 60 MB are some 20 flushes.
+    // Writing 60 MB causes about 20 flushes.
     let files = files_ending(dir.path(), "blob").count();
     assert!(files <= 4, "{files} files of values");
     for block in 0..BLOCKS {
@@ -72,9 +72,9 @@ fn values_of_several_flushes_share_a_file() {
     }
 }
 
-/// By default the library merges all that a family has into one file once a month.
+/// By default, RocksDB compacts each whole family once a month.
 #[test]
-fn nothing_is_written_anew_because_it_is_old() {
+fn periodic_compaction_is_disabled() {
     let dir = tempfile::tempdir().unwrap();
     drop(open(dir.path()).unwrap());
     let files = fs::read_dir(dir.path().join("ledger")).unwrap().map(|file| file.unwrap());
@@ -97,7 +97,7 @@ fn free_space_is_that_of_the_fullest_disk_that_holds_data() {
         let [small, large] = disks.each_ref().map(tempfile::TempDir::path);
         std::os::unix::fs::symlink(small, large.join(linked)).unwrap();
         let storage = open(large).unwrap();
-        // Other processes write too, so the figure is only near that of the smaller disk.
+        // Other processes write too, so the figure only approximates the fuller disk's free space.
         let reported = storage.free_bytes().unwrap();
         assert!(reported.abs_diff(free(small)) < reported.abs_diff(free(large)), "{linked}: {reported}");
         assert_eq!(storage.fullest_folder().unwrap().0, large.join(linked));

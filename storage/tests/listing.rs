@@ -1,5 +1,4 @@
-//! Lists of transactions and histories of keys answer exactly as a naive ledger in memory would, from every place on, also
-//! after reopening.
+//! Transaction lists and key histories match an in-memory model from any start position, also after reopening.
 
 use crate::common::{CHAIN, GROUP, Model, commit_of, entry, open};
 use proptest::collection::vec;
@@ -15,10 +14,17 @@ use witan_types::{
     Account, Batch, Height, Key, Op, Payload, PublicKey, Signature, SignedTransaction, Transaction,
 };
 
-/// A transaction of an account that pays others, and how many blocks later it ends: at once if it is of one group.
-type Wish = (u8, Vec<u8>, u8, u8);
+/// A transaction to generate.
+#[derive(Clone, Debug)]
+struct TxSpec {
+    signer: u8,
+    paid: Vec<u8>,
+    /// The number of blocks until the receipt: 0 for a single-shard transaction.
+    delay: u8,
+    /// Selects the [`outcome`].
+    kind: u8,
+}
 
-/// How many accounts there are.
 const ACCOUNTS: u8 = 4;
 
 fn account(number: u8) -> Account {
@@ -51,39 +57,39 @@ fn ended(kind: u8) -> Ended {
     }
 }
 
-/// A chain of these transactions, and what its lists must hold: oldest first, with whom each pays.
+/// A generated chain, and its expected list entries, oldest first, each with the transaction's recipients.
 #[derive(Default)]
-struct Story {
+struct History {
     commits: Vec<BlockCommit>,
     listed: Vec<(ListedTransaction, BTreeSet<Account>)>,
 }
 
-impl Story {
-    fn tell(blocks: &[Vec<Wish>]) -> Story {
-        let mut story = Story::default();
-        let mut open: Vec<(Height, SignedTransaction, Wish)> = Vec::new();
+impl History {
+    fn generate(blocks: &[Vec<TxSpec>]) -> History {
+        let mut history = History::default();
+        let mut open: Vec<(Height, SignedTransaction, TxSpec)> = Vec::new();
         let mut salt = 0;
         let last = blocks.len() as Height + 4;
         for height in 0..=last {
             let (mut ended, mut payload) = (vec![], vec![]);
             let (due, later) = open.into_iter().partition::<Vec<_>, _>(|(at, ..)| *at == height);
             open = later;
-            for (_, signed, wish) in due {
-                story.end(height, &mut ended, &signed, &wish);
+            for (_, signed, spec) in due {
+                history.end(height, &mut ended, &signed, &spec);
             }
-            for wish in blocks.get(usize::try_from(height).unwrap()).into_iter().flatten() {
+            for spec in blocks.get(usize::try_from(height).unwrap()).into_iter().flatten() {
                 salt += 1;
-                let signed = signed(wish.0, &wish.1, salt);
+                let signed = signed(spec.signer, &spec.paid, salt);
                 payload.push(signed.clone());
-                if wish.2 == 0 {
-                    story.end(height, &mut ended, &signed, wish);
+                if spec.delay == 0 {
+                    history.end(height, &mut ended, &signed, spec);
                 } else {
-                    open.push((height + u64::from(wish.2), signed, wish.clone()));
+                    open.push((height + u64::from(spec.delay), signed, spec.clone()));
                 }
             }
-            story.commits.push(block(height, payload, vec![], ended));
+            history.commits.push(block(height, payload, vec![], ended));
         }
-        story
+        history
     }
 
     fn end(
@@ -91,7 +97,7 @@ impl Story {
         height: Height,
         receipts: &mut Vec<(Receipt, Parties)>,
         signed: &SignedTransaction,
-        (_, paid, _, kind): &Wish,
+        TxSpec { paid, kind, .. }: &TxSpec,
     ) {
         let (id, place) = (signed.id(), u32::try_from(receipts.len()).unwrap());
         let outcome = outcome(*kind);
@@ -102,7 +108,7 @@ impl Story {
         self.listed.push((listed, paid.iter().map(|to| account(*to)).collect()));
     }
 
-    /// What a list must answer.
+    /// The expected result of a list query.
     fn expected(&self, of: Option<Account>, from: ListPlace, limit: usize) -> Vec<ListedTransaction> {
         let role = |listed: &ListedTransaction, paid: &BTreeSet<Account>, of: Account| {
             let paid = paid.contains(&of).then_some(ListRole::Recipient);
@@ -130,7 +136,7 @@ fn block(
     commit
 }
 
-/// The newest place there can be in a block.
+/// The highest possible list position in a block.
 fn last_of(height: Height) -> ListPlace {
     ListPlace { height, place: u32::MAX }
 }
@@ -139,24 +145,29 @@ fn commit(ledger: &LedgerStore, commits: &[BlockCommit]) {
     commits.iter().for_each(|commit| ledger.write_blocks(std::slice::from_ref(commit), &[]).unwrap());
 }
 
-fn wish() -> impl Strategy<Value = Wish> {
+fn spec() -> impl Strategy<Value = TxSpec> {
     let later = prop_oneof![3 => Just(0), 2 => 1_u8..4];
-    (0..ACCOUNTS, vec(0..ACCOUNTS, 0..3), later, 0_u8..3)
+    (0..ACCOUNTS, vec(0..ACCOUNTS, 0..3), later, 0_u8..3).prop_map(|(signer, paid, delay, kind)| TxSpec {
+        signer,
+        paid,
+        delay,
+        kind,
+    })
 }
 
-fn assert_lists(story: &Story, ledger: &LedgerStore) {
-    let tip = story.commits.len() as Height - 1;
+fn assert_lists(history: &History, ledger: &LedgerStore) {
+    let tip = history.commits.len() as Height - 1;
     let accounts = (0..ACCOUNTS).map(|number| Some(account(number)));
     for of in accounts.chain([None]) {
         for (height, place, limit) in [(tip, u32::MAX, 99), (u64::MAX, u32::MAX, 2), (2, 1, 3), (0, 0, 1)] {
             let from = ListPlace { height, place };
             let found = ledger.transactions(of.as_ref(), from, limit);
-            assert_eq!(found, story.expected(of, from, limit), "{of:?} from {from:?}");
+            assert_eq!(found, history.expected(of, from, limit), "{of:?} from {from:?}");
         }
     }
-    for (height, commit) in (0..).zip(&story.commits) {
+    for (height, commit) in (0..).zip(&history.commits) {
         for of in (0..ACCOUNTS).map(account) {
-            let mut expected = story.expected(Some(of), last_of(height), usize::MAX);
+            let mut expected = history.expected(Some(of), last_of(height), usize::MAX);
             expected.retain(|listed| listed.at.height == height);
             expected.reverse();
             assert_eq!(ledger.transactions_at(&of, height), expected, "{of:?} at {height}");
@@ -170,30 +181,30 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn every_list_equals_the_naive_one_also_after_reopening(blocks in vec(vec(wish(), 0..4), 1..8)) {
+    fn every_list_equals_the_naive_one_also_after_reopening(blocks in vec(vec(spec(), 0..4), 1..8)) {
         let dir = tempfile::tempdir().unwrap();
-        let story = Story::tell(&blocks);
+        let history = History::generate(&blocks);
         let storage = open(dir.path()).unwrap();
-        commit(&storage.ledger(GROUP), &story.commits);
-        assert_lists(&story, &storage.ledger(GROUP));
+        commit(&storage.ledger(GROUP), &history.commits);
+        assert_lists(&history, &storage.ledger(GROUP));
         drop(storage);
-        assert_lists(&story, &open(dir.path()).unwrap().ledger(GROUP));
+        assert_lists(&history, &open(dir.path()).unwrap().ledger(GROUP));
     }
 
     #[test]
-    fn without_the_index_of_signers_the_gap_is_known_and_each_block_still_lists_them(
-        blocks in vec(vec(wish(), 0..4), 1..8), indexed_from in 0_usize..5,
+    fn unindexed_blocks_are_reported_and_per_block_lists_stay_complete(
+        blocks in vec(vec(spec(), 0..4), 1..8), indexed_from in 0_usize..5,
     ) {
-        let (dir, story) = (tempfile::tempdir().unwrap(), Story::tell(&blocks));
+        let (dir, history) = (tempfile::tempdir().unwrap(), History::generate(&blocks));
         let ledger = open(dir.path()).unwrap().ledger(GROUP);
-        let (without, with) = story.commits.split_at(indexed_from);
+        let (without, with) = history.commits.split_at(indexed_from);
         commit(&ledger.clone().indexing_signers(false), without);
         commit(&ledger, with);
         let gap = without.iter().rposition(|commit| !commit.receipts.is_empty()).map(|at| at as Height);
         assert_eq!(ledger.unindexed(), gap);
         for of in (0..ACCOUNTS).map(account) {
-            let mut all = story.expected(Some(of), last_of(Height::MAX), usize::MAX);
-            let by_block = (0..story.commits.len() as Height).flat_map(|height| ledger.transactions_at(&of, height));
+            let mut all = history.expected(Some(of), last_of(Height::MAX), usize::MAX);
+            let by_block = (0..history.commits.len() as Height).flat_map(|height| ledger.transactions_at(&of, height));
             assert!(by_block.eq(all.iter().rev().copied()));
             let mut listed = ledger.transactions(Some(&of), last_of(Height::MAX), 999);
             [&mut all, &mut listed].into_iter().for_each(|list| list.retain(|it| Some(it.at.height) > gap));
@@ -231,12 +242,14 @@ proptest! {
 }
 
 #[test]
-fn a_list_that_goes_on_from_a_place_does_not_shift_while_blocks_are_committed() {
+fn pagination_is_stable_while_blocks_are_committed() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
-    let wishes: Vec<Vec<Wish>> = (0..30).map(|block| vec![(block % 2, vec![1], 0, 0); 3]).collect();
-    let story = Story::tell(&wishes);
-    let (first, rest) = story.commits.split_at(10);
+    let specs: Vec<Vec<TxSpec>> = (0..30)
+        .map(|block| vec![TxSpec { signer: block % 2, paid: vec![1], delay: 0, kind: 0 }; 3])
+        .collect();
+    let history = History::generate(&specs);
+    let (first, rest) = history.commits.split_at(10);
     commit(&ledger, first);
     let (mut from, mut found) = (Some(last_of(9)), vec![]);
     let mut rest = rest.iter();
@@ -246,12 +259,12 @@ fn a_list_that_goes_on_from_a_place_does_not_shift_while_blocks_are_committed() 
         from = (page.len() == 5).then(|| page.pop().unwrap().at);
         found.extend(page);
     }
-    assert_eq!(found, story.expected(Some(account(1)), last_of(9), usize::MAX));
+    assert_eq!(found, history.expected(Some(account(1)), last_of(9), usize::MAX));
     assert_eq!(found.len(), 30);
 }
 
 #[test]
-fn a_snapshot_stands_still_while_blocks_are_committed() {
+fn a_snapshot_does_not_see_later_blocks() {
     let dir = tempfile::tempdir().unwrap();
     let storage = Storage::open(dir.path(), Options::default()).unwrap();
     let ledger = storage.ledger(GROUP);

@@ -1,4 +1,4 @@
-//! The consensus log and the signing markers: what was promised is remembered.
+//! Persistence of the consensus log and the signing markers.
 
 use crate::common::open;
 use proptest::collection::vec;
@@ -107,7 +107,7 @@ proptest! {
 }
 
 #[test]
-fn a_marker_stands_for_its_group_and_epoch_alone() {
+fn a_marker_applies_only_to_its_group_and_epoch() {
     let home = tempfile::tempdir().unwrap();
     let has = |group, epoch| marker::has_signed(home.path(), GroupId(group), Epoch(epoch)).unwrap();
     assert!(!has(1, 1));
@@ -118,7 +118,7 @@ fn a_marker_stands_for_its_group_and_epoch_alone() {
 }
 
 #[test]
-fn a_marker_keeps_how_far_the_log_must_reach() {
+fn a_marker_stores_the_sequence_number_that_the_log_must_reach() {
     let (home, group) = (tempfile::tempdir().unwrap(), GroupId(1));
     let recorded = || marker::recorded(home.path(), group, EPOCH).unwrap();
     assert_eq!(recorded(), None);
@@ -155,7 +155,7 @@ fn a_full_disk_is_told_apart_from_other_failures() {
 }
 
 #[test]
-fn a_marker_keeps_its_position_and_its_highest_epoch_apart() {
+fn a_marker_updates_its_sequence_number_and_highest_epoch_independently() {
     let (dir, group, highest) = (tempfile::tempdir().unwrap(), GroupId(1), Epoch(1 << 50));
     let home = dir.path();
     let read = || {

@@ -1,6 +1,6 @@
 //! Flushing a consensus log that was truncated thousands of times takes little memory.
 //!
-//! Peak memory belongs to a process, so each test runs again in a child process that does nothing else.
+//! Peak memory is measured per process, so each test runs again in a child process that does nothing else.
 #![cfg(target_os = "linux")]
 
 use crate::common::{GROUP, open};
@@ -32,7 +32,7 @@ fn with_bounded_memory(work: impl FnOnce(&Path)) {
     assert!(peak < MAX_PEAK_KIB, "the peak was {peak} KiB");
 }
 
-/// Opening flushes what the write-ahead log holds.
+/// Reopens the storage, which flushes the write-ahead log, and checks that only the last record remains.
 fn reopen_and_find_the_last_record(dir: &Path) {
     let records = open(dir).unwrap().consensus_log().load(GROUP, EPOCH).unwrap();
     assert_eq!(records, [(TRUNCATIONS, b"vote".to_vec())]);
@@ -53,7 +53,7 @@ fn a_log_that_is_truncated_after_every_record_flushes_in_bounded_memory() {
     });
 }
 
-/// The first release starts every range at 0.
+/// Logs written by the first release start every range tombstone at 0.
 #[test]
 fn a_log_with_overlapping_tombstones_opens_in_bounded_memory() {
     with_bounded_memory(|dir| {

@@ -1,6 +1,6 @@
-//! What is on disk, through crashes and mistakes.
+//! Integration tests of the storage, including crashes and misuse.
 //!
-//! One program for all of them: each would be compiled and linked with everything else.
+//! The tests share one binary, to avoid compiling and linking a program for each file.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
 mod common;

@@ -13,7 +13,7 @@ use witan_types::{GroupId, Height, Key, TxId};
 /// One block: changes (key to its new value, or deletion), receipts, and whether it gets a seal.
 type Step = (Vec<(Key, Option<Vec<u8>>)>, u32, bool);
 
-/// Any key of a transaction: reserved ones, which start with a zero byte, have no history.
+/// An arbitrary user key. Reserved keys, which start with a zero byte, are excluded because they have no history.
 fn key() -> impl Strategy<Value = Key> {
     let rest = vec(prop_oneof![Just(0), Just(b'a'), Just(b'b'), Just(0xFF)], 0..3);
     let first = prop_oneof![Just(b'a'), Just(b'b'), Just(0xFF)];
@@ -21,7 +21,7 @@ fn key() -> impl Strategy<Value = Key> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    // Some do not fit beside others into one record, some not even alone; nor do that many receipts.
+    // Large values and long receipt lists make a block's items span several records.
     let value = prop_oneof![4 => vec(any::<u8>(), 0..20), 1 => vec(any::<u8>(), 900..2_100)];
     let value = proptest::option::weighted(0.7, value);
     let receipts = prop_oneof![0_u32..4, 60_u32..70];
@@ -129,7 +129,7 @@ fn scan(ledger: &LedgerStore, range: impl RangeBounds<Key>, limit: usize, at: He
     found
 }
 
-/// Everything in a range, by visits that stop after as few steps as get on.
+/// Scans a whole range by repeated calls, each with the smallest step budget that guarantees progress.
 fn scan_in_steps(
     ledger: &LedgerStore,
     (mut start, end): (Bound<Key>, Bound<Key>),
@@ -148,7 +148,7 @@ fn scan_in_steps(
 }
 
 #[test]
-fn pages_at_a_pinned_height_fit_together_while_blocks_are_committed() {
+fn pages_at_a_fixed_height_are_consistent_while_blocks_are_committed() {
     let dir = tempfile::tempdir().unwrap();
     let mut model = Model::default();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
@@ -211,7 +211,7 @@ fn a_block_or_seal_out_of_order_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn what_was_never_stored_is_absent() {
+fn reads_of_an_empty_ledger_find_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let ledger = storage.ledger(GROUP);
@@ -225,7 +225,7 @@ fn what_was_never_stored_is_absent() {
 }
 
 #[test]
-fn records_under_reserved_keys_are_kept_as_they_are_now_and_have_no_history() {
+fn reserved_keys_have_a_current_entry_but_no_history() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
     let reserved: Vec<Key> = [b"\0a", b"\0c", b"\0d"].map(|key| Key(key.to_vec())).to_vec();

@@ -1,4 +1,4 @@
-//! Pruning keeps everything at and above the floor, and returns the space below it.
+//! Pruning keeps everything at and above the floor, and reclaims the space below it.
 
 use crate::common::{GROUP, Model, commit_of, entry, open, parties, plain_commit, seal_of, tx_id};
 use proptest::prelude::*;
@@ -105,7 +105,7 @@ proptest! {
 }
 
 #[test]
-fn pinned_seals_stay_until_they_are_released_and_unsealed_blocks_always() {
+fn pruning_keeps_pinned_seals_and_stops_at_the_sealed_tip() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
     (0..=20).for_each(|height| write(&ledger, &plain_commit(height)));

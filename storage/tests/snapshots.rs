@@ -50,7 +50,7 @@ pub(crate) fn open(dir: &Path) -> LedgerDb {
     LedgerDb::open(dir, genesis().chain(), options).unwrap()
 }
 
-/// The tag puts a key in group 1.
+/// A key whose tag assigns it to group 1.
 pub(crate) fn own(name: impl std::fmt::Display) -> Key {
     Key(format!("{{b}}{name}").into_bytes())
 }
@@ -110,7 +110,7 @@ fn grow(ledger: &mut Ledger<LedgerStore>, tip: Height) {
     (ledger.tip().height + 1..=tip).for_each(|height| drop(append(ledger, workload(height))));
 }
 
-/// The same chain in memory.
+/// An in-memory store with the blocks of [`workload`] up to `tip`.
 fn model(tip: Height) -> MemoryStore {
     model_of(tip, workload)
 }
@@ -133,7 +133,7 @@ fn export(store: &dyn witan_ledger::Store, height: Height) -> Vec<Part> {
     export.ids().map(|id| export.part(id).unwrap().unwrap()).collect()
 }
 
-/// Installs the first `count` parts, and finishes if they are all.
+/// Installs the first `count` parts, and finishes the install if no part remains.
 fn install(store: &LedgerStore, parts: &[Part], count: usize) {
     let Part::Head(head) = &parts[0] else { panic!("the head comes first") };
     let mut verifier = SnapshotVerifier::new(rules(), head).unwrap();

@@ -1,7 +1,7 @@
 //! Keeps background compactions within the free disk space.
 //!
-//! Universal compaction may rewrite a whole column family at once, which fills a disk long before the data does. While a
-//! family is larger than the room left, its large sorted runs are therefore frozen, and only the newest ones are merged.
+//! Universal compaction may rewrite a whole column family at once, which fills a disk long before the data does. While
+//! a family exceeds the available space, its large sorted runs are therefore frozen, and only the newest are merged.
 
 use crate::error::StorageError;
 use crate::families::{Family, Shape};
@@ -13,11 +13,11 @@ use std::sync::{Mutex, PoisonError};
 
 /// The number of runs in a limited merge.
 const WIDTH: usize = 8;
-/// A run is frozen above this share of the room, so that three concurrent merges fit.
+/// A run is frozen if it exceeds the available space divided by this number, so that three concurrent merges fit.
 const ROOM_SHARE: u64 = 4 * WIDTH as u64;
 /// A run is also frozen above this size, because every limited merge rewrites the previous one's output.
 const MAX_RUN_BYTES: u64 = 256 * 1024 * 1024;
-/// A family with more runs than this is still catching up after a limit.
+/// A family with more runs than this still has a compaction backlog from an earlier limit.
 const SETTLED_RUNS: usize = 32;
 /// A percentage that no real size ratio reaches, and that RocksDB can multiply by a size without overflow.
 const UNREACHED_PERCENT: i32 = 1_000_000;
@@ -28,7 +28,7 @@ struct Limit {
     frozen: Option<usize>,
     /// The number of runs that do not count toward a write stall.
     excused: usize,
-    /// Whether RocksDB reported a failure to set it, after which either this limit or the former one is in force.
+    /// Whether RocksDB failed to set this limit. If so, either this limit or the previous one is in force.
     is_uncertain: bool,
 }
 
@@ -47,7 +47,7 @@ impl Limit {
     }
 
     fn options(self, shape: Shape, usual: options::Merging) -> [(&'static str, String); 5] {
-        // With any size ratio accepted, RocksDB picks the newest runs, as soon as there are enough above the frozen ones.
+        // An unlimited size ratio makes RocksDB merge the newest runs as soon as `WIDTH` of them are not frozen.
         let (trigger, ratio, widths, amplification) = match self.frozen {
             Some(frozen) => (frozen + WIDTH, i32::MAX, (WIDTH, WIDTH), UNREACHED_PERCENT),
             None => (usual.trigger, usual.size_ratio, (usual.min_width, u32::MAX as usize), 200),
@@ -61,7 +61,8 @@ impl Limit {
             ("level0_file_num_compaction_trigger", trigger.to_string()),
             ("level0_slowdown_writes_trigger", (options::SLOW_AT_FILES as usize + self.excused).to_string()),
             ("level0_stop_writes_trigger", (options::STOP_AT_FILES as usize + self.excused).to_string()),
-            // Limited merges may never leave level 0, and pruning frees blob files more cheaply than tables.
+            // Under a limit, write blob files from level 0 on: limited merges may never leave that level, and pruning
+            // frees blob files more cheaply than tables.
             (
                 "blob_file_starting_level",
                 u8::from(shape == Shape::Sequence && self.frozen.is_none()).to_string(),
@@ -114,7 +115,7 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
             let set =
                 instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())));
             *old = Limit { is_uncertain: set.is_err(), ..new };
-            // On a full disk every call fails, and every family needs its limit.
+            // Continue after an error: on a full disk every call fails, but every family still needs its limit.
             result = result.and(set);
         }
     }

@@ -1,8 +1,8 @@
-//! What blocks changed: each value once, in the order of the blocks, with an index by key and height beside it, from which the
-//! history of a key and the state at a height are read.
+//! The state changes of each block. Values are stored once, in block order. The history index maps a key and height to
+//! its change, and serves reads of a key's versions and of past states.
 
-use super::items::Place;
-use super::list_deltas::{Held, Longer};
+use super::items::ItemLocation;
+use super::list_deltas::{KeyUpdate, ListDelta};
 use super::shared_values::{EntryReference, shared_bytes};
 use super::{CHANGES, HISTORY, LedgerSnapshot, LedgerStore, STATE};
 use crate::error::StorageError;
@@ -19,7 +19,7 @@ use witan_types::{Height, Key, Wire};
 #[derive(BorshSerialize, BorshDeserialize)]
 struct Change {
     key: Key,
-    held: Held,
+    update: KeyUpdate,
 }
 
 impl Wire for Change {
@@ -27,7 +27,7 @@ impl Wire for Change {
 }
 
 impl LedgerStore {
-    /// Returns whether the state refers to any of the changes.
+    /// Adds a block's changes, state writes and history entries to the batch. Returns whether any value is shared.
     pub(super) fn put_changes(
         &self,
         batch: &mut WriteBatch,
@@ -41,11 +41,11 @@ impl LedgerStore {
         for (key, entry) in changes {
             item.clear();
             encode_onto(key, &mut item);
-            let before_held = item.len();
-            // An option is encoded as what is held: a byte that says whether there is an entry, and the entry.
+            let key_bytes = item.len();
+            // An `Option<Entry>` has the same encoding as a `KeyUpdate`: a presence byte, then the entry.
             encode_onto(entry, &mut item);
             let state_key = buffer.state(self.group, key);
-            let encoded = item.get(before_held.saturating_add(1)..).unwrap_or_default();
+            let encoded = item.get(key_bytes.saturating_add(1)..).unwrap_or_default();
             let (size, is_shared) =
                 (encoded.len(), !key.is_reserved() && shared_bytes(entry.as_ref()).is_some());
             match entry {
@@ -54,35 +54,35 @@ impl LedgerStore {
                 None => batch.delete_cf(state, state_key),
             }
             if !key.is_reserved() {
-                if let Some(longer) = entry.as_ref().and_then(|entry| self.what_came(key, entry)) {
-                    item.truncate(before_held);
-                    encode_onto(&Held::Longer(longer), &mut item);
+                if let Some(delta) = entry.as_ref().and_then(|entry| self.list_delta(key, entry)) {
+                    item.truncate(key_bytes);
+                    encode_onto(&KeyUpdate::Delta(delta), &mut item);
                 }
-                let place = items.push(batch, &item).encode();
+                let location = items.push(batch, &item).encode();
                 if is_shared {
-                    batch.put_cf(state, state_key, EntryReference { height, place, size }.encode());
+                    batch.put_cf(state, state_key, EntryReference { height, location, size }.encode());
                 }
-                batch.put_cf(history, buffer.history(self.group, key, height), place);
+                batch.put_cf(history, buffer.history(self.group, key, height), location);
             }
         }
         items.finish(batch);
         shares_values
     }
 
-    /// Calls `visit` for every key of users that the block at `height` changed, ascending, with its entry since, none if
-    /// it is gone, until it breaks.
+    /// Calls `visit` for each user key that the block at `height` changed, in ascending order, until `visit` breaks. It
+    /// receives the new entry, or `None` for a deletion.
     pub fn visit_changes(&self, height: Height, visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>) {
         self.or_report(self.snapshot().try_visit_changes(height, visit));
     }
 
-    /// The entry of a key as it was after the block at `height`. Above the tip that is the newest entry. Below the
-    /// floor the result is meaningless, so a reader of old heights checks the floor afterwards.
+    /// A key's entry after the block at `height`, or its newest entry if `height` is above the tip. Below the floor the
+    /// result is meaningless, so callers that read old heights must check the floor afterwards.
     pub fn entry_at(&self, key: &Key, height: Height) -> Option<Entry> {
         self.or_report(self.snapshot().read_entry_at(key, height))
     }
 
-    /// Calls `visit` for every version of a key that a block up to `from` wrote, newest first, with the block's height, until
-    /// it breaks: none where it was deleted.
+    /// Calls `visit` with the height and entry of each version of a key at or below `from`, newest first, until `visit`
+    /// breaks. The entry is `None` for a deletion.
     pub fn visit_versions(
         &self,
         key: &Key,
@@ -96,12 +96,12 @@ impl LedgerStore {
         keys::decode_history(version).ok_or_else(|| self.instance.malformed("history key"))
     }
 
-    /// Calls `visit` for every key in `range` with its entry as it was after the block at `at`, ascending, until it
-    /// breaks: for who bounds a page by its bytes.
+    /// Calls `visit` for each key in `range` with its entry after the block at `at`, in ascending order, until `visit`
+    /// breaks. Breaking lets a caller limit a page by its size in bytes.
     ///
-    /// Keys that had been deleted by then, or are written only later, are passed over in silence, and there may be any number
-    /// of them. So each place of the history that is looked at, at most three a key, takes one of `steps`. Where they ran out
-    /// the next key is returned, and with 2 steps or more that is a later one than the first of `range`.
+    /// The scan may skip any number of keys that did not exist at that height, so `steps` bounds its work. Each history
+    /// entry examined costs one step, and each key at most three. If the steps run out, returns the key at which to
+    /// resume. A budget of 2 or more steps always advances past the first key.
     pub fn visit_at(
         &self,
         range: impl RangeBounds<Key>,
@@ -112,7 +112,7 @@ impl LedgerStore {
         self.or_report(self.snapshot().try_visit_at(range, at, steps, visit))
     }
 
-    /// Like [`LedgerStore::visit_at`], in descending order. Each key takes three of `steps`.
+    /// Like [`LedgerStore::visit_at`], in descending order. Each key costs three steps.
     pub fn visit_back_at(
         &self,
         range: impl RangeBounds<Key>,
@@ -131,13 +131,13 @@ impl LedgerSnapshot<'_> {
         mut visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
         self.visit_items(CHANGES, height, |item| {
-            let Change { key, held } = self.store.decode("change", item)?;
-            let entry = self.whole(&key, height, held)?;
+            let Change { key, update } = self.store.decode("change", item)?;
+            let entry = self.resolve_update(&key, height, update)?;
             Ok(visit(key, entry))
         })
     }
 
-    /// Calls `visit` with each key that a block changed and the encoding of what it [held](Held).
+    /// Calls `visit` with each key that a block changed, and its encoded [`KeyUpdate`].
     pub(super) fn visit_changed_keys(
         &self,
         height: Height,
@@ -150,7 +150,7 @@ impl LedgerSnapshot<'_> {
         })
     }
 
-    /// Calls `visit` for every key of users with its entry at the tip according to the history index, in ascending order.
+    /// Calls `visit` for each user key in ascending order, with its newest entry according to the history index.
     pub fn visit_indexed(&self, mut visit: impl FnMut(Key, Entry)) {
         let visit = |key, entry| {
             visit(key, entry);
@@ -163,7 +163,7 @@ impl LedgerSnapshot<'_> {
         let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
         iterator.seek(keys::history(self.store.group, key, height));
         match iterator.item() {
-            Some((version, place)) => self.read_version(version, place).map(|(_, entry)| entry),
+            Some((version, location)) => self.read_version(version, location).map(|(_, entry)| entry),
             None => self.store.instance.finish(&iterator).map(|()| None),
         }
     }
@@ -176,8 +176,8 @@ impl LedgerSnapshot<'_> {
     ) -> Result<(), StorageError> {
         let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
         iterator.seek(keys::history(self.store.group, key, from));
-        while let Some((version, place)) = iterator.item() {
-            let (height, entry) = self.read_version(version, place)?;
+        while let Some((version, location)) = iterator.item() {
+            let (height, entry) = self.read_version(version, location)?;
             if visit(height, entry).is_break() {
                 return Ok(());
             }
@@ -186,47 +186,52 @@ impl LedgerSnapshot<'_> {
         self.store.instance.finish(&iterator)
     }
 
-    /// Follows an entry of the history: the height of the block, and what the key held after it.
+    /// Resolves a history index entry to its height and the key's entry after that block.
     pub(super) fn read_version(
         &self,
         version: &[u8],
-        place: &[u8],
+        location: &[u8],
     ) -> Result<(Height, Option<Entry>), StorageError> {
-        let (key, height, held) = self.read_held(version, place)?;
-        Ok((height, self.whole(&key, height, held)?))
+        let (key, height, update) = self.read_update(version, location)?;
+        Ok((height, self.resolve_update(&key, height, update)?))
     }
 
-    fn read_held(&self, version: &[u8], place: &[u8]) -> Result<(Key, Height, Held), StorageError> {
+    fn read_update(&self, version: &[u8], location: &[u8]) -> Result<(Key, Height, KeyUpdate), StorageError> {
         let (key, height) = self.store.decode_history(version)?;
-        // An entry is longer than a place, because it includes its version.
-        let Some(place) = Place::decode(place) else {
-            return Ok((key, height, Held::Whole(self.store.decode("entry", place)?)));
+        // The index value is a location or an inline entry. An entry includes its version, so it is always longer.
+        let Some(location) = ItemLocation::decode(location) else {
+            return Ok((key, height, KeyUpdate::Full(self.store.decode("entry", location)?)));
         };
         let change: Change =
-            self.read_item(CHANGES, height, place, |item| self.store.decode("change", item))?;
+            self.read_item(CHANGES, height, location, |item| self.store.decode("change", item))?;
         if change.key != key {
             return Err(self.store.instance.corrupt(format!(
                 "the history index for {key:?} in block {height} points to a different key"
             )));
         }
-        Ok((key, height, change.held))
+        Ok((key, height, change.update))
     }
 
-    /// The entry that a block left under a key: of a list that grew, from the versions before too.
-    fn whole(&self, key: &Key, height: Height, held: Held) -> Result<Option<Entry>, StorageError> {
-        let mut came = match held {
-            Held::Gone => return Ok(None),
-            Held::Whole(entry) => return Ok(Some(entry)),
-            Held::Longer(longer) => vec![longer],
+    /// Returns a key's entry after an update. A list delta is combined with the list's earlier versions.
+    fn resolve_update(
+        &self,
+        key: &Key,
+        height: Height,
+        update: KeyUpdate,
+    ) -> Result<Option<Entry>, StorageError> {
+        let mut deltas = match update {
+            KeyUpdate::Deleted => return Ok(None),
+            KeyUpdate::Full(entry) => return Ok(Some(entry)),
+            KeyUpdate::Delta(delta) => vec![delta],
         };
         let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
         iterator.seek(keys::history(self.store.group, key, height.saturating_sub(1)));
-        while let Some((version, place)) = iterator.item() {
-            match self.read_held(version, place)?.2 {
-                Held::Longer(longer) => came.push(longer),
-                Held::Gone => break,
-                Held::Whole(entry) => {
-                    let Some(entry) = Longer::put_together(entry.value, came) else { break };
+        while let Some((version, location)) = iterator.item() {
+            match self.read_update(version, location)?.2 {
+                KeyUpdate::Delta(delta) => deltas.push(delta),
+                KeyUpdate::Deleted => break,
+                KeyUpdate::Full(entry) => {
+                    let Some(entry) = ListDelta::apply_all(entry.value, deltas) else { break };
                     return Ok(Some(entry));
                 }
             }
@@ -277,7 +282,7 @@ impl LedgerSnapshot<'_> {
         let mut iterator = self.iterate(HISTORY, keys::scan_end(self.store.group, range.end_bound()));
         iterator.seek(keys::scan_start(self.store.group, range.start_bound()));
         let mut done: Option<Key> = None;
-        while let Some((version, place)) = iterator.item() {
+        while let Some((version, location)) = iterator.item() {
             let (key, height) = self.store.decode_history(version)?;
             let is_done = done.as_ref() == Some(&key);
             if *steps == 0 && !is_done {
@@ -289,7 +294,7 @@ impl LedgerSnapshot<'_> {
             } else if height > at {
                 iterator.seek(keys::history(self.store.group, &key, at));
             } else {
-                if let (_, Some(entry)) = self.read_version(version, place)?
+                if let (_, Some(entry)) = self.read_version(version, location)?
                     && visit(key.clone(), entry).is_break()
                 {
                     return Ok(None);

@@ -1,4 +1,4 @@
-//! What is looked at when the ledger opens: the newest blocks of each group must follow each other.
+//! Checks on opening the ledger: each group's newest blocks must be consecutive.
 
 use super::{INSTALLING, OUTCOMES, TIP};
 use crate::error::StorageError;
@@ -6,11 +6,11 @@ use crate::instance::Instance;
 use crate::keys;
 use witan_types::{GroupId, Height};
 
-/// How many of the newest blocks are looked at. Only blocks that were written shortly before a crash can be missing.
+/// The number of newest blocks to check. Only blocks written shortly before a crash can be missing.
 const CHECKED_BLOCKS: Height = 4096;
 
-/// A tip without the blocks below it means that the write-ahead log lost a write in its middle (a disk that wrote
-/// later pages before earlier ones): the state would lack what that block did.
+/// Fails if a recent block is missing, because the state would lack its changes. A gap means that the write-ahead log
+/// lost a write in its middle, as when a disk persists pages out of order.
 pub(crate) fn refuse_gaps(instance: &Instance) -> Result<(), StorageError> {
     tips(instance)?.into_iter().try_for_each(|(group, tip)| refuse_gaps_of(instance, group, tip))
 }

@@ -12,14 +12,14 @@ impl LedgerStore {
         self.trees.pages(self.instance.dir(), self.group)
     }
 
-    /// The page file, ready for a tree that changes.
+    /// Returns the page file, with its descriptor open and its background thread running.
     pub(super) fn active_pages(&self) -> Result<Arc<PageFile>, StorageError> {
         let pages = self.pages()?;
         pages.activate()?;
         Ok(pages)
     }
 
-    /// Releases the descriptor and the thread of the tree's page file until the group is opened again. The tree stays usable.
+    /// Releases the page file's descriptor and thread until the group is opened again. The tree stays usable.
     pub fn suspend_tree(&self) {
         self.or_report(self.pages().map(|pages| pages.suspend()));
     }
@@ -56,7 +56,7 @@ impl LedgerStore {
     /// Reads every page of the checkpoint.
     ///
     /// # Errors
-    /// If one is damaged.
+    /// If a page is damaged.
     pub fn verify_checkpoint(&self) -> Result<(), StorageError> {
         self.pages()?.verify()
     }

@@ -1,8 +1,9 @@
-//! The stored form of a block from ledger format 11: each value is stored and compressed once, and signatures not at all.
+//! The stored form of a block from ledger format 11. It omits values that are stored among the block's changes, and
+//! leaves signatures uncompressed.
 //!
-//! It is [`TAG`], the length of the signatures, the signatures, and the compressed rest of the block's encoding. That rest
-//! is a sequence of pieces, each a length, that many bytes, and the hole that follows them. All numbers are little-endian
-//! `u32`s.
+//! The layout is [`TAG`], the byte length of the signatures, the signatures, and a compressed sequence of pieces. Each
+//! piece is a length, that many bytes of the block's encoding, and a *hole*: a number that identifies the omitted bytes
+//! that follow. All numbers are little-endian `u32`s.
 
 use super::{CHANGES, LedgerSnapshot, compress};
 use crate::error::StorageError;
@@ -13,12 +14,12 @@ use std::ops::ControlFlow;
 use witan_ledger::{BlockCommit, Entry, Value};
 use witan_types::{Block, Height, IdentifiedTransaction, Key, Op, Signature};
 
-/// Neither a block's length nor the tag of [shared values](super::shared_values).
+/// Marks a compact block. It differs from any block's length, and from the [shared values](super::shared_values) tag.
 pub(super) const TAG: [u8; 4] = [0xFE, 0xFF, 0xFF, 0xFF];
-/// The hole of the last piece, and one that the next signature fills. Any other is the index of a block's change.
+/// Special holes: `END` ends the block, and `SIGNATURE` stands for the next signature. Other holes index the changes.
 const END: u32 = u32::MAX;
 const SIGNATURE: u32 = u32::MAX - 1;
-/// A shorter value takes no more room than a hole.
+/// Shorter values stay inline, because a hole would save no space.
 const MIN_VALUE_BYTES: usize = 16;
 const NUMBER_BYTES: usize = size_of::<u32>();
 
@@ -26,8 +27,8 @@ fn number(count: usize) -> [u8; NUMBER_BYTES] {
     u32::try_from(count).expect("a block is far below 4 GiB").to_le_bytes()
 }
 
-/// Receives a block's encoding, and leaves out the given slices. It recognizes them by their addresses, because borsh
-/// writes a byte string straight from where it is. A slice that it misses merely stays in the encoding.
+/// A writer that splits a block's encoding into pieces, omitting the slices in `holes`. Slices are matched by address,
+/// because borsh writes byte strings without copying them. An unmatched slice simply stays in the encoding.
 struct Splitter<'a, I: Iterator<Item = (&'a [u8], u32)>> {
     holes: Peekable<I>,
     pieces: Vec<u8>,
@@ -115,7 +116,7 @@ fn take_counted<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     bytes.split_off(..length)
 }
 
-/// Fills the holes. `values` has the bytes that each of the block's changes left.
+/// Rebuilds a block's encoding by filling the holes. `values` holds the new bytes of each of the block's changes.
 fn join(mut pieces: &[u8], mut signatures: &[u8], values: &[Option<Vec<u8>>]) -> Option<Vec<u8>> {
     let mut encoding = Vec::with_capacity(pieces.len() + signatures.len());
     loop {
@@ -129,7 +130,7 @@ fn join(mut pieces: &[u8], mut signatures: &[u8], values: &[Option<Vec<u8>>]) ->
 }
 
 impl LedgerSnapshot<'_> {
-    /// Decodes what follows [`TAG`].
+    /// Decodes a compact block whose [`TAG`] has been stripped.
     pub(super) fn decode_compact_block(
         &self,
         height: Height,
@@ -139,7 +140,7 @@ impl LedgerSnapshot<'_> {
         let signatures = take_counted(&mut stored).ok_or_else(|| store.instance.malformed("block"))?;
         self.visit_items(CHANGES, height, |mut item| {
             take_counted(&mut item).ok_or_else(|| store.instance.malformed("change"))?;
-            // The extension of a list does not decode as an entry, and no hole refers to one.
+            // A list delta does not decode as an entry, but no hole refers to a list.
             values.push(match borsh::from_slice(item) {
                 Ok(Some(Entry { value: Value::Bytes(bytes), .. })) => Some(bytes),
                 _ => None,

@@ -2,11 +2,11 @@
 
 use lz4_flex::block::{CompressTable, compress_into_with_table, get_maximum_output_size};
 
-/// Compression pays if it saves one part in this many.
+/// Compression is worthwhile if it saves at least the record's size divided by this number.
 const MIN_SAVING_PARTS: usize = 8;
-/// After a record for which it did not pay, this many are stored without trying.
+/// The number of records stored uncompressed after a record that compressed poorly.
 const SKIPPED_RECORDS: u32 = 7;
-/// A token's literal count, and each byte that extends it, when more follows.
+/// The values of an LZ4 token's literal length, and of an extension byte, that mean that another length byte follows.
 const MORE_IN_TOKEN: u8 = 15;
 const MORE_IN_BYTE: u8 = 255;
 

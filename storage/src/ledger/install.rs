@@ -43,7 +43,7 @@ pub struct Installer<'a> {
 }
 
 impl LedgerStore {
-    /// Deletes the group's ledger and starts to replace it. Nothing else may write its blocks until the install finishes.
+    /// Deletes the group's ledger and starts an install. Nothing else may write its blocks until the install ends.
     ///
     /// # Errors
     /// If the disk fails.
@@ -67,7 +67,7 @@ impl LedgerStore {
         })
     }
 
-    /// Atomically and durably empties the group's ledger, which then starts from genesis. It must have no writer meanwhile.
+    /// Atomically and durably empties the group's ledger, which restarts from genesis. No writer may be active.
     ///
     /// # Errors
     /// If the disk fails.
@@ -208,7 +208,7 @@ impl Installer<'_> {
     /// If the disk fails.
     ///
     /// # Panics
-    /// If the verifier lacks a part.
+    /// If the verifier has not yet accepted all parts.
     pub fn finish(mut self, verifier: &SnapshotVerifier) -> Result<(), StorageError> {
         assert!(verifier.is_complete(), "only a complete snapshot may be installed");
         self.write_run()?;

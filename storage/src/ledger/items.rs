@@ -1,5 +1,5 @@
-//! The many small things of a block, such as receipts: in the order of their blocks, several to a compressed record, so that writing one
-//! costs little and reading one reads no whole block. What is found by a key is found there by its place alone.
+//! Storage of a block's small items, such as receipts and changes. Consecutive items share a compressed record, so that
+//! writes are cheap and reading an item does not load the whole block. Indexes store only an item's [`ItemLocation`].
 
 use super::compression::Compressor;
 use super::{LedgerSnapshot, LedgerStore};
@@ -9,31 +9,34 @@ use rocksdb::{ColumnFamily, WriteBatch};
 use std::ops::ControlFlow;
 use witan_types::{GroupId, Height};
 
-/// A record takes no more items once it has this many bytes: an item is read with little else, however large others are.
+/// The size at which records are split. A larger item gets its own record, so reading an item loads little else.
 const RECORD_BYTES: usize = 4 * 1024;
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-/// Where an item stands in its block: which item the record starts with, and how many of the record come before it.
+/// An item's location in its block: the index of its record's first item, and its own index within that record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Place {
+pub(super) struct ItemLocation {
     first: u32,
     nth: u16,
 }
 
-impl Place {
+impl ItemLocation {
     pub(super) const BYTES: usize = 6;
 
-    pub(super) fn encode(self) -> [u8; Place::BYTES] {
+    pub(super) fn encode(self) -> [u8; ItemLocation::BYTES] {
         let ([a, b, c, d], [e, f]) = (self.first.to_be_bytes(), self.nth.to_be_bytes());
         [a, b, c, d, e, f]
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Option<Place> {
+    pub(super) fn decode(bytes: &[u8]) -> Option<ItemLocation> {
         let (first, nth) = bytes.split_first_chunk()?;
-        Some(Place { first: u32::from_be_bytes(*first), nth: u16::from_be_bytes(nth.try_into().ok()?) })
+        Some(ItemLocation {
+            first: u32::from_be_bytes(*first),
+            nth: u16::from_be_bytes(nth.try_into().ok()?),
+        })
     }
 
-    /// How many items of the block come before it.
+    /// The item's index within its block.
     pub(super) fn index(self) -> u32 {
         self.first.saturating_add(u32::from(self.nth))
     }
@@ -44,38 +47,38 @@ pub(super) struct Items<'a> {
     family: &'a ColumnFamily,
     group: GroupId,
     height: Height,
-    next: Place,
+    next: ItemLocation,
     record: Vec<u8>,
     compressor: Compressor,
 }
 
 impl Items<'_> {
-    /// Adds an item; says where it stands.
-    pub(super) fn push(&mut self, batch: &mut WriteBatch, item: &[u8]) -> Place {
+    /// Adds an item, and returns its location.
+    pub(super) fn push(&mut self, batch: &mut WriteBatch, item: &[u8]) -> ItemLocation {
         if self.record.len().saturating_add(item.len()) > RECORD_BYTES {
             self.finish(batch);
         }
-        let place = self.next;
-        self.next.nth = place.nth.saturating_add(1);
+        let location = self.next;
+        self.next.nth = location.nth.saturating_add(1);
         #[expect(clippy::cast_possible_truncation, reason = "an item is far below 4 GiB")]
         let length = item.len() as u32;
         self.record.extend_from_slice(&length.to_be_bytes());
         self.record.extend_from_slice(item);
-        place
+        location
     }
 
-    /// Puts what is left: nothing, where no item was added.
+    /// Adds the current record to the batch, unless it is empty, and starts a new record.
     pub(super) fn finish(&mut self, batch: &mut WriteBatch) {
         if !self.record.is_empty() {
             let key = keys::item(self.group, self.height, self.next.first);
             batch.put_cf(self.family, key, self.compressor.compress(&self.record));
             self.record.clear();
         }
-        self.next = Place { first: self.next.index(), nth: 0 };
+        self.next = ItemLocation { first: self.next.index(), nth: 0 };
     }
 }
 
-/// The items in a record; `None` in place of one that is cut short.
+/// Iterates over the items in a record. Yields `None` for a truncated item.
 pub(super) fn items_in(mut record: &[u8]) -> impl Iterator<Item = Option<&[u8]>> {
     std::iter::from_fn(move || {
         if record.is_empty() {
@@ -97,7 +100,7 @@ impl LedgerStore {
             family,
             group,
             height,
-            next: Place { first: 0, nth: 0 },
+            next: ItemLocation { first: 0, nth: 0 },
             record,
             compressor: Compressor::default(),
         }
@@ -110,12 +113,12 @@ impl LedgerSnapshot<'_> {
         &self,
         family: &str,
         height: Height,
-        place: Place,
+        location: ItemLocation,
         read: impl FnOnce(&[u8]) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        let record = self.get(family, &keys::item(self.store.group, height, place.first))?;
+        let record = self.get(family, &keys::item(self.store.group, height, location.first))?;
         let record = record.map(|stored| self.store.decompress(&stored)).transpose()?;
-        let item = record.as_deref().and_then(|record| items_in(record).nth(usize::from(place.nth)));
+        let item = record.as_deref().and_then(|record| items_in(record).nth(usize::from(location.nth)));
         read(item.flatten().ok_or_else(|| self.store.instance.malformed("list of items"))?)
     }
 

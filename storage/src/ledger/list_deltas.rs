@@ -1,5 +1,5 @@
-//! Lists that grew: the history keeps what came, and the whole list only now and then. So an append to a long list takes little room
-//! for good, however long the list is.
+//! Delta encoding of list appends. The history stores the appended items, and only periodically the full list, so that
+//! most appends take little space however long the list is.
 
 use super::LedgerStore;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -7,61 +7,61 @@ use witan_ledger::{Entry, Store as _, Value, Version};
 use witan_types::Key;
 use witan_types::codec::bounded;
 
-/// Lists of fewer bytes are kept whole: reading one back costs no more than that one.
-const LONG_BYTES: usize = 1024;
-/// A list is kept whole when its length passes a multiple of this: at most so many places are looked at to read one back.
-const WHOLE_EACH: usize = 32;
+/// Smaller lists are stored in full, so that reading them needs no earlier versions.
+const MIN_DELTA_LIST_BYTES: usize = 1024;
+/// A list is stored in full whenever its length reaches a new multiple of this, which bounds the lookups to rebuild it.
+const FULL_LIST_INTERVAL: usize = 32;
 
-/// What a block left under a key.
+/// A block's change to one key.
 #[derive(BorshSerialize, BorshDeserialize)]
-pub(super) enum Held {
-    /// Nothing.
-    Gone,
-    /// This entry.
-    Whole(Entry),
-    /// The list of the version before, and more.
-    Longer(Longer),
+pub(super) enum KeyUpdate {
+    /// The key was deleted.
+    Deleted,
+    /// The complete new entry.
+    Full(Entry),
+    /// Items were appended to the previous version of the list.
+    Delta(ListDelta),
 }
 
-/// What came to a list.
+/// The items that a block appended to a list.
 #[derive(BorshSerialize, BorshDeserialize)]
-pub(super) struct Longer {
-    /// How many items were there before.
+pub(super) struct ListDelta {
+    /// The number of items before the append.
     before: u32,
-    #[borsh(deserialize_with = "bounded::<WHOLE_EACH, _, _>")]
-    came: Vec<Vec<u8>>,
+    #[borsh(deserialize_with = "bounded::<FULL_LIST_INTERVAL, _, _>")]
+    appended: Vec<Vec<u8>>,
     version: Version,
 }
 
-impl Longer {
-    /// A list with what came to it, the newest first; `None` if they don't follow each other.
-    pub(super) fn put_together(list: Value, came: Vec<Longer>) -> Option<Entry> {
+impl ListDelta {
+    /// Extends `list` with `deltas`, which are given newest first. Returns `None` if they are not consecutive.
+    pub(super) fn apply_all(list: Value, deltas: Vec<ListDelta>) -> Option<Entry> {
         let Value::List(mut items) = list else { return None };
-        let version = came.first()?.version;
-        for Longer { before, came, .. } in came.into_iter().rev() {
+        let version = deltas.first()?.version;
+        for ListDelta { before, appended, .. } in deltas.into_iter().rev() {
             if usize::try_from(before) != Ok(items.len()) {
                 return None;
             }
-            items.extend(came);
+            items.extend(appended);
         }
         Some(Entry { value: Value::List(items), version })
     }
 }
 
 impl LedgerStore {
-    /// What the next block adds to the list under a key, if that says all and is worth it.
-    pub(super) fn what_came(&self, key: &Key, entry: &Entry) -> Option<Longer> {
+    /// The delta from the key's stored list to `entry`, or `None` if `entry` must be stored in full.
+    pub(super) fn list_delta(&self, key: &Key, entry: &Entry) -> Option<ListDelta> {
         let Value::List(items) = &entry.value else { return None };
-        if entry.size() < LONG_BYTES {
+        if entry.size() < MIN_DELTA_LIST_BYTES {
             return None;
         }
         let Some(Entry { value: Value::List(before), .. }) = self.entry(key) else { return None };
-        let came = items.strip_prefix(before.as_slice())?;
-        let is_whole_due = before.len() / WHOLE_EACH != items.len() / WHOLE_EACH;
+        let appended = items.strip_prefix(before.as_slice())?;
+        let is_full_due = before.len() / FULL_LIST_INTERVAL != items.len() / FULL_LIST_INTERVAL;
         let before = u32::try_from(before.len()).ok()?;
-        (!came.is_empty() && !is_whole_due).then(|| Longer {
+        (!appended.is_empty() && !is_full_due).then(|| ListDelta {
             before,
-            came: came.to_vec(),
+            appended: appended.to_vec(),
             version: entry.version,
         })
     }

@@ -1,7 +1,7 @@
-//! Lists of a group's transactions, newest first: of all, which are the receipts backwards, and of those that concern one account,
-//! which say where the receipts stand. Read without touching a block.
+//! Lists of a group's transactions, newest first. The full list scans the receipts backwards, and an account's list
+//! follows the account index to its receipts. Neither reads any block.
 
-use super::items::{Place, items_in};
+use super::items::{ItemLocation, items_in};
 use super::receipts::StoredReceipt;
 use super::{ACCOUNTS, HEADERS, LedgerSnapshot, LedgerStore, RECEIPTS, UNINDEXED};
 use crate::error::StorageError;
@@ -10,14 +10,14 @@ use std::ops::ControlFlow;
 use witan_ledger::{AbortReason, FailureReason, TransactionOutcome};
 use witan_types::{Account, Header, Height, TxId};
 
-/// How a listed transaction ended: its receipt's outcome without what it read.
+/// The outcome of a listed transaction, without the values that it read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ended {
-    /// All of it happened.
+    /// All of the transaction's operations took effect.
     Applied,
-    /// Nothing of it happened.
+    /// The transaction executed without effect.
     Failed(FailureReason),
-    /// Nothing of it happened in any group.
+    /// The transaction was rolled back in all groups.
     Aborted(AbortReason),
 }
 
@@ -41,41 +41,41 @@ impl From<&TransactionOutcome> for Ended {
     }
 }
 
-/// What an account has to do with a transaction of its list.
+/// An account's role in a listed transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ListRole {
-    /// It signed it, and may be paid by it too.
+    /// The account signed the transaction, and may also be a recipient.
     Signer,
-    /// It is paid by it.
+    /// The account is the recipient of a transfer.
     Recipient,
 }
 
-/// A place in a list: a block, and the place of a receipt among the block's.
+/// A position in a transaction list: a block, and the index of a receipt in that block.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ListPlace {
     /// The block's height.
     pub height: Height,
-    /// The receipt's place, from 0.
+    /// The receipt's index in the block, from 0.
     pub place: u32,
 }
 
 /// A transaction in a list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ListedTransaction {
-    /// Its id.
+    /// The transaction id.
     pub id: TxId,
-    /// Who signed it.
+    /// The account that signed the transaction.
     pub signer: Account,
-    /// What the account whose list it is has to do with it; none in a list of all.
+    /// The role of the queried account; `None` in the list of all transactions.
     pub role: Option<ListRole>,
-    /// How it ended.
+    /// The transaction's outcome.
     pub ended: Ended,
-    /// Where its receipt stands.
+    /// The position of the transaction's receipt.
     pub at: ListPlace,
 }
 
 impl LedgerStore {
-    /// The header of the block at a height, without the block.
+    /// Reads the header at a height without loading the block.
     pub fn header(&self, height: Height) -> Option<Header> {
         self.or_report(self.read_header(height))
     }
@@ -85,8 +85,8 @@ impl LedgerStore {
         bytes.map(|bytes| self.decode("header", &bytes)).transpose()
     }
 
-    /// At most `limit` transactions that ended in this group (of those across groups: that it coordinated), newest first, from
-    /// this place on; of an account, those that it signed or that pay it.
+    /// Lists up to `limit` completed transactions, newest first, starting at `from`. A cross-shard transaction is
+    /// listed by its coordinator. With `account`, lists only transactions that it signed or that pay it.
     pub fn transactions(
         &self,
         account: Option<&Account>,
@@ -96,20 +96,19 @@ impl LedgerStore {
         self.or_report(self.snapshot().read_transactions(account, from, limit))
     }
 
-    /// The newest retained block whose transactions are not indexed by their signers. From there on down,
-    /// [`LedgerStore::transactions`] lacks those that an account has signed.
+    /// The newest retained block whose transactions are not indexed by signer. At and below this height,
+    /// [`LedgerStore::transactions`] may omit transactions that an account signed.
     pub fn unindexed(&self) -> Option<Height> {
         self.or_report(self.read_height(UNINDEXED)).filter(|height| *height >= self.oldest_changes())
     }
 
-    /// The transactions that ended in the block at a height and that an account signed or is paid by, in the order of their
-    /// receipts.
+    /// The transactions completed at `height` that `account` signed or that pay it, in receipt order.
     pub fn transactions_at(&self, account: &Account, height: Height) -> Vec<ListedTransaction> {
         self.or_report(self.snapshot().read_transactions_at(account, height))
     }
 
-    fn decode_places(&self, places: &[u8]) -> Result<Vec<Place>, StorageError> {
-        let places = places.chunks(Place::BYTES).map(Place::decode);
+    fn decode_locations(&self, places: &[u8]) -> Result<Vec<ItemLocation>, StorageError> {
+        let places = places.chunks(ItemLocation::BYTES).map(ItemLocation::decode);
         places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of locations"))
     }
 
@@ -142,7 +141,7 @@ impl LedgerSnapshot<'_> {
         }
     }
 
-    /// The records of receipts, backwards.
+    /// Scans the receipts backwards, starting at `from`.
     fn read_all_transactions(
         &self,
         from: ListPlace,
@@ -170,7 +169,7 @@ impl LedgerSnapshot<'_> {
         self.store.instance.finish(&iterator).map(|()| found)
     }
 
-    /// Where the receipts stand that concern an account, and those receipts.
+    /// Reads an account's receipts through the account index.
     fn read_transactions_of(
         &self,
         account: &Account,
@@ -178,18 +177,18 @@ impl LedgerSnapshot<'_> {
         limit: usize,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
         let mut found = Vec::new();
-        let mut iterator = self.iterate(ACCOUNTS, keys::listed_end(self.store.group, account));
-        iterator.seek(keys::listed(self.store.group, account, from.height));
+        let mut iterator = self.iterate(ACCOUNTS, keys::account_index_end(self.store.group, account));
+        iterator.seek(keys::account_index(self.store.group, account, from.height));
         let floor = self.read_floor()?;
         while found.len() < limit
             && let Some((key, places)) = iterator.item()
         {
-            let height =
-                keys::decode_listed(key).ok_or_else(|| self.store.instance.malformed("list position"))?;
+            let height = keys::decode_account_index(key)
+                .ok_or_else(|| self.store.instance.malformed("list position"))?;
             if height < floor {
                 break;
             }
-            let places = self.store.decode_places(places)?;
+            let places = self.store.decode_locations(places)?;
             let newest_first = places.into_iter().rev();
             let up_to_from = newest_first.filter(|place| ListPlace { height, place: place.index() } <= from);
             for place in up_to_from.take(limit - found.len()) {
@@ -208,8 +207,9 @@ impl LedgerSnapshot<'_> {
         if height < self.read_floor()? {
             return Ok(Vec::new());
         }
-        let places = self.get(ACCOUNTS, &keys::listed(self.store.group, account, height))?;
-        let places = places.map(|places| self.store.decode_places(&places)).transpose()?.unwrap_or_default();
+        let places = self.get(ACCOUNTS, &keys::account_index(self.store.group, account, height))?;
+        let places =
+            places.map(|places| self.store.decode_locations(&places)).transpose()?.unwrap_or_default();
         if self.read_height(UNINDEXED)? < Some(height) {
             return places.into_iter().map(|place| self.read_listed(account, height, place)).collect();
         }
@@ -229,7 +229,7 @@ impl LedgerSnapshot<'_> {
         &self,
         account: &Account,
         height: Height,
-        place: Place,
+        place: ItemLocation,
     ) -> Result<ListedTransaction, StorageError> {
         let at = ListPlace { height, place: place.index() };
         self.read_item(RECEIPTS, height, place, |item| self.store.listed(item, Some(account), at))

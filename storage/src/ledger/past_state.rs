@@ -1,7 +1,7 @@
 //! The whole state at a recent height, from which snapshots are made.
 //!
-//! Users' keys have their history. Reserved keys have none, so each block that changes any leaves an undo record with
-//! their previous entries, which is deleted [`STATE_WINDOW`] blocks later.
+//! User keys are read from the history index. Reserved keys have no history, so a block that changes them writes an
+//! undo record with their previous entries. The record is deleted [`STATE_WINDOW`] blocks later.
 
 use super::{LedgerSnapshot, LedgerStore, STATE, compress};
 use crate::error::StorageError;
@@ -15,7 +15,7 @@ use witan_types::codec::encode;
 use witan_types::{Height, Key};
 
 impl LedgerStore {
-    /// Adds a block's undo record to the batch, and the deletion of the one that leaves the window.
+    /// Adds a block's undo record to the batch, and deletes the undo record that leaves the window.
     pub(super) fn put_undo(
         &self,
         batch: &mut WriteBatch,
@@ -35,7 +35,7 @@ impl LedgerStore {
         height.checked_sub(STATE_WINDOW).map_or(Ok(()), |expired| self.delete_undo(batch, expired))
     }
 
-    /// Checks for the record first, because most blocks have none and a tombstone costs more than a lookup.
+    /// Deletes an undo record if it exists. Most blocks have none, and a tombstone costs more than the lookup.
     pub(super) fn delete_undo(&self, batch: &mut WriteBatch, height: Height) -> Result<(), StorageError> {
         let key = keys::undo(self.group, height);
         if self.instance.get(STATE, &key)?.is_some() {
@@ -46,7 +46,8 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Returns a lookup of the reserved keys after the block at `height`, which must be among the last [`STATE_WINDOW`].
+    /// Returns a lookup of the reserved keys after the block at `height`, which must be among the last
+    /// [`STATE_WINDOW`].
     pub fn records_at(&self, height: Height) -> impl Fn(&Key) -> Option<Entry> {
         let replaced = self.store.or_report(self.replaced_records(height));
         move |key| replaced.get(key).cloned().unwrap_or_else(|| self.store.or_report(self.read_entry(key)))

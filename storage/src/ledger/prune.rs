@@ -3,7 +3,7 @@
 //! The history index points into each block's changes, even for a key's latest value. Before those changes are
 //! deleted, the value that each key had at the floor is therefore copied into the index.
 
-use super::list_deltas::Held;
+use super::list_deltas::KeyUpdate;
 use super::{
     BLOCKS, CHANGES, FLOOR, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, PINNED,
     RECEIPTS, SEALED_TIP, SEALS,
@@ -17,7 +17,7 @@ use witan_ledger::snapshot::{STATE_WINDOW, pinned_by};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
 
-/// A step ends after this many blocks, or after the block that takes it to this many changes or bytes of changes.
+/// Limits of one pruning step, which ends with the block that reaches any of them.
 const STEP_BLOCKS: u64 = 1_024;
 const STEP_CHANGES: usize = 20_000;
 const STEP_BYTES: usize = 4 * 1024 * 1024;
@@ -26,7 +26,7 @@ impl LedgerStore {
     /// Raises the floor toward `target` by one bounded, atomic and durable step, and returns the new floor. The floor
     /// never passes the latest sealed block. Headers and seals at the heights in `pinned` are kept.
     ///
-    /// It may run beside the writer and readers.
+    /// It may run concurrently with the writer and readers.
     ///
     /// # Errors
     /// If the disk fails or holds damaged data.
@@ -37,23 +37,23 @@ impl LedgerStore {
         let snapshot = self.snapshot();
         let (old, oldest) = (snapshot.read_floor()?, snapshot.read_oldest_receipts()?);
         if target <= old {
-            // The write that stored it was synced.
+            // The stored floor was synced when it was written, so the compaction filters may use it.
             self.instance.floors().set(self.group, snapshot.read_tip()?.map_or(0, |_| oldest));
             return Ok(old);
         }
         let (floor, changed) = snapshot.changed_keys(old, target)?;
         let mut batch = WriteBatch::new();
-        // Creating an iterator costs more than all else for a key.
+        // All keys share one iterator, because creating an iterator costs more than the rest of the work for a key.
         let mut versions = snapshot
             .iterate(HISTORY, changed.keys().next_back().map(|last| keys::history_end(self.group, last)));
-        for (key, held) in &changed {
-            snapshot.collapse_history(&mut batch, &mut versions, (key, held), floor)?;
+        for (key, update) in &changed {
+            snapshot.collapse_history(&mut batch, &mut versions, (key, update), floor)?;
         }
         let (start, end) = (keys::at_height(self.group, oldest), keys::at_height(self.group, floor));
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
-        // A snapshot of the sealed state also needs the seals that unsealed blocks have released.
+        // Also keep the seals that unsealed blocks have unpinned: a snapshot of the sealed state still needs them.
         let released = snapshot.replaced_records(sealed)?;
         let released = released.iter().filter_map(|(key, entry)| pinned_by(key, entry.as_ref()?));
         let pinned: BTreeSet<Height> = released.chain(pinned.iter().copied()).collect();
@@ -88,8 +88,7 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Chooses the floor of the next step, and returns it with the keys that the blocks below it changed, each with the
-    /// encoding of what it held last.
+    /// Returns the next step's floor, and each key changed by the blocks to prune with its last encoded [`KeyUpdate`].
     fn changed_keys(
         &self,
         old: Height,
@@ -100,39 +99,41 @@ impl LedgerSnapshot<'_> {
             && changes < STEP_CHANGES
             && bytes < STEP_BYTES
         {
-            self.visit_changed_keys(floor, |key, held| {
-                (changes, bytes) = (changes + 1, bytes + key.0.len() + held.len());
-                changed.insert(key, held.to_vec());
+            self.visit_changed_keys(floor, |key, update| {
+                changes += 1;
+                bytes += key.0.len() + update.len();
+                changed.insert(key, update.to_vec());
             })?;
             floor += 1;
         }
         Ok((floor, changed))
     }
 
-    /// Replaces a key's versions below `floor` with the latest of them, stored whole, or with none if it is a deletion.
+    /// Deletes a key's versions below `floor`, except that the latest is stored inline unless it is a deletion.
     fn collapse_history(
         &self,
         batch: &mut WriteBatch,
         versions: &mut DBRawIterator<'_>,
-        (key, held): (&Key, &[u8]),
+        (key, update): (&Key, &[u8]),
         floor: Height,
     ) -> Result<(), StorageError> {
         let (instance, group) = (&self.store.instance, self.store.group);
         let (history, end) = (instance.family(HISTORY), keys::history_end(group, key));
         versions.seek(keys::history(group, key, floor.saturating_sub(1)));
-        let mut held = Some(borsh::from_slice::<Held>(held).map_err(|_| instance.malformed("change"))?);
+        let mut update =
+            Some(borsh::from_slice::<KeyUpdate>(update).map_err(|_| instance.malformed("change"))?);
         while let Some((version, value)) = versions.item().filter(|(version, _)| *version < end.as_slice()) {
-            let entry = match held.take() {
-                Some(Held::Whole(entry)) => Some(entry),
-                Some(Held::Longer(_)) => self.read_version(version, value)?.1,
-                Some(Held::Gone) | None => None,
+            let entry = match update.take() {
+                Some(KeyUpdate::Full(entry)) => Some(entry),
+                Some(KeyUpdate::Delta(_)) => self.read_version(version, value)?.1,
+                Some(KeyUpdate::Deleted) | None => None,
             };
             match entry {
                 Some(entry) => batch.put_cf(history, version, entry.encode()),
                 None => batch.delete_cf(history, version),
             }
-            // An earlier step's result is the oldest version. Stopping there skips the tombstones behind it.
-            if value.len() > super::items::Place::BYTES {
+            // An inline entry is always the oldest version. Stopping here avoids scanning the tombstones after it.
+            if value.len() > super::items::ItemLocation::BYTES {
                 return Ok(());
             }
             versions.next();

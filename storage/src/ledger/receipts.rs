@@ -4,7 +4,7 @@
 //! block is stored as a reference to the key's history instead. Pruning keeps both of these states for every retained
 //! block, so references need no retention of their own.
 
-use super::items::Place;
+use super::items::ItemLocation;
 use super::{ACCOUNTS, LedgerSnapshot, LedgerStore, RECEIPTS, TRANSACTIONS};
 use crate::error::StorageError;
 use crate::keys;
@@ -54,14 +54,14 @@ impl LedgerStore {
         has_references
     }
 
-    /// Indexes the receipts at these places by their signers, unless that is off, and by their recipients.
+    /// Adds the receipts' locations to the account index, by recipient and, if enabled, by signer.
     fn put_accounts<'a>(
         &self,
         batch: &mut WriteBatch,
         height: Height,
-        parties: impl Iterator<Item = (&'a Parties, Place)>,
+        parties: impl Iterator<Item = (&'a Parties, ItemLocation)>,
     ) {
-        let mut listed: Vec<(&Account, Place)> = Vec::new();
+        let mut listed: Vec<(&Account, ItemLocation)> = Vec::new();
         for (Parties { signer, recipients }, place) in parties {
             let accounts = self.indexes_signers.then_some(signer).into_iter().chain(recipients);
             listed.extend(accounts.map(|account| (account, place)));
@@ -73,7 +73,7 @@ impl LedgerStore {
             places.clear();
             of_account.iter().for_each(|(_, place)| places.extend_from_slice(&place.encode()));
             if let Some((account, _)) = of_account.first() {
-                batch.put_cf(family, buffer.listed(self.group, account, height), &places);
+                batch.put_cf(family, buffer.account_index(self.group, account, height), &places);
             }
         }
     }
@@ -86,20 +86,20 @@ impl LedgerStore {
         });
     }
 
-    /// Stores the item that `encode` produces for each receipt, indexes it by the returned ID, and returns the places.
+    /// Stores each receipt as `encode` writes it, and indexes it by the returned ID. Returns the locations.
     fn put_items<T>(
         &self,
         batch: &mut WriteBatch,
         height: Height,
         receipts: impl Iterator<Item = T>,
         mut encode: impl FnMut(T, &mut Vec<u8>) -> TxId,
-    ) -> Vec<Place> {
+    ) -> Vec<ItemLocation> {
         let (mut items, mut item) = (self.items(RECEIPTS, height), Vec::new());
         let push = |receipt| {
             item.clear();
             (encode(receipt, &mut item), items.push(batch, &item))
         };
-        let mut ids: Vec<(TxId, Place)> = receipts.map(push).collect();
+        let mut ids: Vec<(TxId, ItemLocation)> = receipts.map(push).collect();
         items.finish(batch);
         let places = ids.iter().map(|(_, place)| *place).collect();
         // Inserting in key order keeps the memtable's search path in the CPU cache.
@@ -163,13 +163,13 @@ fn compare(one: &[u8; 32], other: &[u8; 32]) -> Ordering {
     one.as_chunks().0.iter().map(word).cmp(other.as_chunks().0.iter().map(word))
 }
 
-/// The reference to an entry that can be derived from what the block leaves under its key.
+/// Returns a reference to `entry` if it can be derived from the key's entry after the block.
 fn written_by(commit: &BlockCommit, key: &Key, entry: &Entry) -> Option<Reference> {
     let at = commit.changes.binary_search_by_key(&key, |(changed, _)| changed).ok()?;
     let after = commit.changes.get(at)?.1.as_ref()?;
     match (&entry.value, &after.value) {
         _ if after == entry => Some(Reference::After),
-        // Resolving decodes the whole list, so it must not be much larger than what was read.
+        // Resolving the reference decodes the whole list, so the list must not be much larger than the prefix.
         (Value::List(read), Value::List(items))
             if items.starts_with(read)
                 && items.len() <= 2 * read.len()
@@ -201,8 +201,9 @@ impl LedgerSnapshot<'_> {
         id: &TxId,
         location: &[u8],
     ) -> Result<Option<(Height, Receipt)>, StorageError> {
-        let location =
-            location.split_first_chunk().and_then(|(height, place)| Some((height, Place::decode(place)?)));
+        let location = location
+            .split_first_chunk()
+            .and_then(|(height, place)| Some((height, ItemLocation::decode(place)?)));
         let (height, place) =
             location.ok_or_else(|| self.store.instance.malformed("transaction location"))?;
         let height = Height::from_be_bytes(*height);

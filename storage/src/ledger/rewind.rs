@@ -12,11 +12,11 @@ use witan_ledger::snapshot::STATE_WINDOW;
 use witan_types::{Height, Key, Wire as _};
 
 impl LedgerStore {
-    /// Atomically and durably deletes the blocks above `height`, and restores the state after that block. The group must
-    /// have no writer meanwhile.
+    /// Atomically and durably deletes the blocks above `height`, and restores the state after that block. The group
+    /// must have no writer meanwhile.
     ///
     /// # Errors
-    /// [`StorageError::OutOfOrder`] if one of those blocks is sealed or there are too many; otherwise if the disk fails.
+    /// [`StorageError::OutOfOrder`] if those blocks are too many or any is sealed; otherwise if the disk fails.
     pub fn rewind(&self, height: Height) -> Result<(), StorageError> {
         let _floors = self.trees.lock_floors();
         let snapshot = self.snapshot();
@@ -73,12 +73,12 @@ impl LedgerSnapshot<'_> {
         store.delete_undo(batch, dropped)
     }
 
-    /// Removes the blocks above `height` from the account index. Receipts do not name their recipients, so this scans it.
+    /// Removes the blocks above `height` from the account index. This needs a scan, because receipts omit recipients.
     fn unlist_above(&self, batch: &mut WriteBatch, height: Height) -> Result<(), StorageError> {
         let mut iterator = self.iterate(ACCOUNTS, keys::group_end(self.store.group));
         iterator.seek(keys::group_start(self.store.group));
         while let Some(key) = iterator.key() {
-            if keys::decode_listed(key) > Some(height) {
+            if keys::decode_account_index(key) > Some(height) {
                 batch.delete_cf(self.store.instance.family(ACCOUNTS), key);
             }
             iterator.next();

@@ -1,6 +1,6 @@
 //! Large values are stored once, among their block's changes. The stored block and the state refer to that copy.
 
-use super::items::Place;
+use super::items::ItemLocation;
 use super::{CHANGES, LedgerSnapshot, LedgerStore, compact_block, compress};
 use crate::error::StorageError;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -13,10 +13,10 @@ use witan_types::{Block, Height, Key, Op};
 
 /// Smaller values are copied, which costs less than a second lookup.
 const MIN_SHARED_BYTES: usize = 512;
-/// The start of a stored value that holds references. It is neither a block's length nor an entry's type.
+/// Marks a stored block or entry that holds references. It differs from any block's length and any entry's type.
 const TAG: [u8; 4] = [u8::MAX; 4];
 
-/// The bytes of an entry, if they are stored once.
+/// The bytes of an entry's value, if it is a byte string large enough to be shared.
 pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
     match &entry?.value {
         Value::Bytes(bytes) if bytes.len() >= MIN_SHARED_BYTES => Some(bytes),
@@ -28,7 +28,7 @@ pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct EntryReference {
     pub(super) height: Height,
-    pub(super) place: [u8; Place::BYTES],
+    pub(super) location: [u8; ItemLocation::BYTES],
     /// The size of the encoded entry. Slot moves depend on it, so it must not vary with how a node stores the entry.
     pub(super) size: usize,
 }
@@ -43,7 +43,7 @@ impl EntryReference {
     }
 }
 
-/// A block's encoding, in pieces. Each is followed by the shared value that the block left under the key, if one is given.
+/// A block's encoding in pieces. A piece's key stands for the omitted value that follows: that key's new shared value.
 type Pieces<Bytes, K> = Vec<(Bytes, Option<K>)>;
 
 /// The stored form of a block below format 11, which 0.1.1 still reads after a downgrade.
@@ -75,8 +75,8 @@ pub(super) fn stored_block(commit: &BlockCommit) -> Vec<u8> {
 }
 
 impl LedgerStore {
-    /// Decodes a value of the state that was read without a snapshot. A reference is read again under one, because its
-    /// target may have been overwritten and pruned since.
+    /// Decodes a state value that was read without a snapshot. If it is a reference, the key is read again under a
+    /// snapshot, because the target may have been overwritten and pruned since.
     pub(super) fn latest_entry(&self, key: &Key, stored: &[u8]) -> Result<Option<Entry>, StorageError> {
         if stored.starts_with(&TAG) {
             self.snapshot().read_entry(key)
@@ -89,13 +89,13 @@ impl LedgerStore {
 impl LedgerSnapshot<'_> {
     /// Decodes a value of the state.
     pub(super) fn decode_entry(&self, key: &Key, stored: &[u8]) -> Result<Entry, StorageError> {
-        let Some(EntryReference { height, place, .. }) = EntryReference::decode(stored) else {
+        let Some(EntryReference { height, location, .. }) = EntryReference::decode(stored) else {
             return self.store.decode("entry", stored);
         };
         // Pruning moves the values of live keys into the history index.
         let entry = match height < self.read_floor()? {
             true => self.read_entry_at(key, height)?,
-            false => self.read_version(&crate::keys::history(self.store.group, key, height), &place)?.1,
+            false => self.read_version(&crate::keys::history(self.store.group, key, height), &location)?.1,
         };
         entry.ok_or_else(|| self.missing_value(key, height))
     }

@@ -1,5 +1,5 @@
-//! A consistent view of a ledger while blocks are written and pruned. Transactions are simulated on it, and every read
-//! that follows an index uses one, so that pruning cannot delete the target in between.
+//! A consistent view of a ledger while blocks are written and pruned, used to simulate transactions. Every read that
+//! follows an index also uses a snapshot, so that pruning cannot delete the target between the two lookups.
 
 use super::{
     BASE, BLOCKS, FLOOR, HEADERS, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP,
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use witan_ledger::{Entry, Receipt, Store};
 use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId, Wire};
 
-/// The ledger of one group at one moment. It keeps the disk from forgetting what it sees: drop it soon.
+/// A point-in-time view of one group's ledger. Drop it soon: compaction cannot free the data that it sees.
 pub struct LedgerSnapshot<'a> {
     pub(super) store: &'a LedgerStore,
     snapshot: Arc<SnapshotWithThreadMode<'a, DB>>,
@@ -27,7 +27,7 @@ impl fmt::Debug for LedgerSnapshot<'_> {
 }
 
 impl LedgerStore {
-    /// The ledger as it is now.
+    /// Takes a snapshot of the current ledger.
     pub fn snapshot(&self) -> LedgerSnapshot<'_> {
         LedgerSnapshot { store: self, snapshot: Arc::new(self.instance.db().snapshot()) }
     }
@@ -57,7 +57,7 @@ impl<'a> LedgerSnapshot<'a> {
         self.snapshot.raw_iterator_cf_opt(self.store.instance.family(family), options)
     }
 
-    /// An iterator for going backwards, which ends before it passes `start`.
+    /// An iterator for backward scans, with the inclusive lower bound `start`.
     pub(super) fn iterate_back(&self, family: &str, start: Vec<u8>) -> DBRawIterator<'_> {
         let mut options = ReadOptions::default();
         options.set_iterate_lower_bound(start);
@@ -100,7 +100,7 @@ impl<'a> LedgerSnapshot<'a> {
         found.map(|bytes| self.decode_entry(key, &bytes)).transpose()
     }
 
-    /// Calls `visit` from `from` on until it breaks.
+    /// Calls `visit` for each state entry, starting at the database key `from`, until `visit` breaks.
     pub(super) fn visit(
         &self,
         from: Vec<u8>,
@@ -174,7 +174,7 @@ impl Store for LedgerSnapshot<'_> {
         self.read_at(OUTCOMES, height, "outcome")
     }
 
-    /// Also returns a seal that was written later, since a seal follows its block.
+    /// Also returns a seal written after the snapshot was taken, because seals arrive later than their blocks.
     fn seal(&self, height: Height) -> Option<Seal> {
         let later = || (self.tip() >= Some(height)).then(|| self.store.seal(height)).flatten();
         self.read_at(SEALS, height, "seal").or_else(later)

@@ -1,4 +1,4 @@
-//! The reads that the pure rooms rest on.
+//! The implementation of [`Store`], through which the I/O-free crates read the ledger.
 
 use super::shared_values::EntryReference;
 use super::{FLOOR, LedgerStore, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};

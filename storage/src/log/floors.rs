@@ -1,7 +1,7 @@
 //! The lowest sequence number that may still be stored, per group and epoch.
 //!
-//! Each truncation deletes from there on, so range tombstones do not overlap. RocksDB needs memory quadratic in the number of
-//! overlapping tombstones when it flushes them.
+//! Each truncation starts at this floor, so range tombstones do not overlap. To flush overlapping tombstones, RocksDB
+//! needs memory quadratic in their number.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,7 +21,7 @@ impl Floors {
 
     /// Raises the floor to `before`, and returns the range to delete, if any.
     ///
-    /// The first range after opening starts at 0. It overlaps those of earlier runs once, which is cheap.
+    /// The first range after opening starts at 0. This single overlap with older tombstones is cheap.
     pub(super) fn raise(&mut self, log: (GroupId, Epoch), before: u64) -> Option<Range<u64>> {
         let floor = self.0.entry(log).or_default();
         (*floor < before).then(|| std::mem::replace(floor, before)..before)

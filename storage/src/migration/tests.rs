@@ -12,7 +12,7 @@ use std::sync::Mutex;
 use tempfile::TempDir;
 
 const KEYS: u8 = 5;
-/// Three batches for a pass over [`KEYS`] entries.
+/// Limits that split a pass over [`KEYS`] entries into three batches.
 const SMALL: Limits = Limits { batch_entries: 2, batch_bytes: usize::MAX, report_interval: Duration::MAX };
 /// The column families that the steps rewrite, by folder.
 const DATA: [(&str, [&str; 2]); 2] = [("consensus", ["records", "batches"]), ("ledger", ["state", "blocks"])];
@@ -30,7 +30,7 @@ macro_rules! append {
     };
 }
 
-/// Two steps that rewrite, with one between and one after them that do not.
+/// Two steps that rewrite data, each followed by a step that does not.
 const LOG_STEPS: &[Step] = &[
     Step { format: 2, passes: &[append!("records", b'a'), append!("batches", b'b')] },
     Step { format: 3, passes: &[] },
@@ -201,7 +201,7 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
     for (index, log) in logs.iter().enumerate() {
         let ends = write_ends(&complete[log]);
         assert_eq!(ends.len(), 9, "three passes of three atomic batches");
-        // A torn write leaves what the batch before it left, so cutting every write short covers both.
+        // Tearing a write is equivalent to crashing after the previous batch, so this covers both cases.
         for (committed, length) in ends.iter().map(|end| end - 1).chain([ends[8]]).enumerate() {
             let crashed = tempfile::tempdir().unwrap();
             DATA.iter().for_each(|(folder, _)| fs::create_dir(crashed.path().join(folder)).unwrap());
@@ -210,7 +210,7 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
                 fs::write(crashed.path().join(path), &bytes[..if path == log { length } else { other }])
                     .unwrap();
             }
-            // The newest version that lacks a step which has begun; the first step takes six batches.
+            // Open as the newest version that lacks the step in progress. The first step takes six batches.
             match open(crashed.path(), if committed > 6 { 2 } else { 0 }) {
                 Ok(storage) if committed == 0 => assert_eq!(contents(&storage), expected([1, 3], ["", ""])),
                 Err(StorageError::NewerFormat { dir, .. }) if committed > 0 => {

@@ -15,7 +15,7 @@ impl Descriptor {
         Descriptor { path, kept: RwLock::default() }
     }
 
-    /// The kept descriptor, or else one for this use alone. A sync through either covers the writes through both.
+    /// Returns the open descriptor, or else opens a temporary one. An fsync covers writes through any descriptor.
     pub(super) fn get(&self) -> io::Result<Arc<File>> {
         match &*self.kept.read().unwrap_or_else(PoisonError::into_inner) {
             Some(file) => Ok(Arc::clone(file)),

@@ -1,12 +1,12 @@
 //! Garbage collection of blob files, a few at a time.
 //!
-//! A blob file mixes groups, so one idle group's blocks would otherwise keep all of it.
+//! A blob file mixes groups, so without collection one idle group's blocks would keep the whole file alive.
 
 use super::Room;
 use crate::database::LedgerDb;
 use crate::error::StorageError;
 
-/// A file is worth rewriting if it has at least one byte of garbage for this many live ones.
+/// A file is worth rewriting if it has more than one byte of garbage per this many live bytes.
 const LIVE_PER_GARBAGE: u64 = 16;
 
 struct BlobFile {
@@ -33,7 +33,7 @@ impl LedgerDb {
         Ok(text.lines().filter_map(BlobFile::parse).collect())
     }
 
-    /// Moves the live values out of a compacted family's blob files with garbage. Returns false if the room ran out.
+    /// Rewrites a compacted family's blob files without their garbage. Returns false if out of space or interrupted.
     pub(super) fn collect_blobs(&self, family: &str, room: Room<'_>) -> Result<bool, StorageError> {
         let mut files = self.blob_files(family)?;
         let last = files.iter().rfind(|file| file.garbage_bytes > file.live_bytes / LIVE_PER_GARBAGE);
@@ -58,7 +58,7 @@ impl LedgerDb {
             };
             let collected =
                 self.instance.set_options(family, &collect("true")).map(|()| self.compact_family(family));
-            // Even a failed call may have turned it on, and background merges would then rewrite blob files.
+            // Always disable collection: even a failed call may have enabled it for background compactions.
             collected.and(self.instance.set_options(family, &collect("false")))?;
             files = self.blob_files(family)?;
             // The compaction failed, or shutdown cancelled it.

@@ -1,4 +1,4 @@
-//! Estimates of what a compaction will write.
+//! Estimates of a compaction's output size.
 
 use super::Room;
 use crate::database::LedgerDb;
@@ -7,13 +7,13 @@ use crate::families::{Family, Shape};
 use crate::keys;
 use std::time::{Duration, Instant};
 
-/// An upper estimate of what a table adds to an entry: lengths, sequence number, index and filter.
+/// An upper estimate of a table's overhead per entry: lengths, sequence number, index and filter.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
-/// The time that reads get to release their snapshots. A backup holds one for longer.
+/// The time to wait for readers to release their snapshots. A backup holds its snapshot for longer.
 const SNAPSHOT_WAIT: Duration = Duration::from_millis(100);
 
 impl LedgerDb {
-    /// Whether there is room for the live part of a family's tables, after the deletions up to sequence number `pruned_at`.
+    /// Whether a family's live table data fits in `room`, after the deletions up to sequence number `pruned_at`.
     pub(super) fn live_tables_fit(
         &self,
         (name, shape): Family,
@@ -59,7 +59,7 @@ impl LedgerDb {
         }
     }
 
-    /// Adds up a family's live entries, or returns the maximum once they exceed `limit`.
+    /// Sums the sizes of a family's live entries. Returns `u64::MAX` once the sum exceeds `limit`.
     fn count_live_bytes(&self, name: &str, limit: u64) -> Result<u64, StorageError> {
         let mut options = rocksdb::ReadOptions::default();
         options.fill_cache(false);

@@ -99,7 +99,7 @@ fn the_historys_blob_files_count_for_the_group_with_the_large_values() {
 }
 
 #[test]
-fn blob_collection_is_off_after_it_was_turned_on_with_an_error() {
+fn blob_collection_is_disabled_after_enabling_it_fails() {
     let dir = tempfile::tempdir().unwrap();
     let db = open(&dir);
     for first in [0, 10] {

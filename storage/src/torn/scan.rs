@@ -18,13 +18,13 @@ const RECYCLED_KINDS: [u8; 6] = [5, 6, 7, 8, 11, 131];
 /// The smallest unit that a disk writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
 
-/// How a log ends, with the offset of the first record that is not intact.
+/// The state of a log's end, with the offset of the first record that is not intact.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum End {
     Complete,
     /// The last record is incomplete, as a crash can leave it.
     Torn(usize),
-    /// No crash explains this record.
+    /// The record has damage that a crash cannot cause.
     Damaged(usize),
 }
 
@@ -62,7 +62,7 @@ impl Header {
         self.is_well_formed() && covered.is_some_and(|covered| crc32c::crc32c(covered) == self.checksum)
     }
 
-    /// The sequence numbers of the write batch that this fragment starts, if it starts one and is long enough to tell.
+    /// The sequence numbers of the write batch that starts here; `None` for a continuation or a too short fragment.
     fn sequences(self, log: &[u8]) -> Option<Range<u64>> {
         let payload = log.get(self.at + HEADER_BYTES..self.end().min(log.len()))?;
         let (first, rest) = payload.split_first_chunk().filter(|_| self.starts_record())?;
@@ -72,7 +72,7 @@ impl Header {
 }
 
 pub(super) fn end_of(log: &[u8]) -> End {
-    // The record under way starts at `record`, and its next fragment at `at`.
+    // The current record starts at `record`, and its next fragment at `at`.
     let (mut record, mut at, mut next_sequence) = (0, 0, None);
     while let Some(header) = Header::read(log, at).filter(|header| header.is_intact(log)) {
         if header.starts_record() != (record == at) {
@@ -95,8 +95,8 @@ pub(super) fn end_of(log: &[u8]) -> End {
     }
 }
 
-/// The offset of the first header that claims a kind of recycled logs. Like RocksDB's reader, this skips the rest of a block after
-/// any other bad fragment.
+/// The offset of the first header with one of the [`RECYCLED_KINDS`]. Like RocksDB's reader, this skips the rest of a
+/// block after any other bad fragment.
 pub(super) fn recycled_header(log: &[u8]) -> Option<usize> {
     (0..log.len()).step_by(BLOCK_BYTES).find_map(|block| {
         let next = |header: &Header| header.is_intact(log).then(|| Header::read(log, header.end()))?;
@@ -107,14 +107,14 @@ pub(super) fn recycled_header(log: &[u8]) -> Option<usize> {
     })
 }
 
-/// The rest of a block is padding where no header fits.
+/// Skips the padding at the end of a block if no header fits there.
 fn after_padding(at: usize) -> usize {
     let block_end = at.next_multiple_of(BLOCK_BYTES);
     if block_end - at < HEADER_BYTES { block_end } else { at }
 }
 
-/// Whether the file ends inside the fragment at `at`. If the checksum matches a shorter payload, the fragment is whole and its
-/// length is damaged.
+/// Whether the file ends inside the fragment at `at`. If the checksum matches a shorter payload, the fragment is whole
+/// and its length is damaged.
 fn is_truncated(log: &[u8], at: usize) -> bool {
     let Some(header) = Header::read(log, at) else { return true };
     let covered = log.get(at + HEADER_BYTES - 1..).unwrap_or_default();
@@ -125,7 +125,7 @@ fn is_truncated(log: &[u8], at: usize) -> bool {
     header.is_well_formed() && header.end() > log.len() && !checksums.any(|it| it == header.checksum)
 }
 
-/// Whether a sector of the fragment at `at` holds only zeros from the fragment's start on.
+/// Whether any sector of the fragment at `at` is all zeros, ignoring bytes before the fragment.
 fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     let end =
         Header::read(log, at).filter(|header| header.is_well_formed()).map_or(at + HEADER_BYTES, Header::end);
@@ -135,12 +135,12 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     })
 }
 
-/// Whether a later record starts behind `at`, which proves that the record at `at` was synced. `next` is the sequence number after
-/// the last intact record start.
+/// Whether another record starts after `at`, which proves that the record at `at` was synced. `next` is the sequence
+/// number that follows the last write batch whose first fragment is intact.
 ///
-/// A user's value may look like a record, and must not make a torn write look like damage. So a candidate inside the payload that
-/// the bad record's headers claim must have exactly the sequence number after that record's. Elsewhere any number counts that the
-/// bytes in between could have reached.
+/// A user's value may look like a record, and must not make a torn write look like damage. A candidate inside the bad
+/// record's claimed payload must therefore have exactly the next sequence number. A candidate elsewhere may skip as
+/// many numbers as the bytes in between could have used.
 fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
     let well_formed = |at| Header::read(log, at).filter(|header| header.is_well_formed());
     let after_bad =
@@ -157,7 +157,7 @@ fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
             let skipped = sequences.start.checked_sub(next);
             skipped.is_some_and(|skipped| skipped <= (header.at - at + BLOCK_BYTES) as u64)
         }),
-        // Only the end of a block makes a first fragment too short for its sequence numbers.
+        // A real first fragment is too short to hold its sequence numbers only at the end of a block.
         None => !is_in_payload(header.at) && header.end().is_multiple_of(BLOCK_BYTES),
     };
     let headers = (at + 1..log.len()).filter_map(|at| Header::read(log, at));

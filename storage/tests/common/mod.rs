@@ -14,7 +14,7 @@ use witan_types::{
 pub(crate) const CHAIN: ChainId = ChainId(Hash([7; 32]));
 pub(crate) const GROUP: GroupId = GroupId(1);
 
-/// Opens a directory whose reads may fail without ending the test process.
+/// Opens the storage with a failure handler that panics instead of exiting the test process.
 pub(crate) fn open(dir: &Path) -> Result<Storage, StorageError> {
     let options = Options { on_failure: Arc::new(|error| panic!("{error}")), ..Options::default() };
     let storage = Storage::open(dir, options)?;
@@ -30,7 +30,7 @@ pub(crate) fn tx_id(height: Height, index: u32) -> TxId {
     TxId(sha256(&[b"tx", &height.to_be_bytes(), &index.to_be_bytes()]))
 }
 
-/// What concerns this account alone.
+/// The parties of a transaction with a signer and no recipients.
 pub(crate) fn parties(signer: u8) -> Parties {
     Parties { signer: Account(PublicKey([signer; 32])), recipients: BTreeSet::new() }
 }
@@ -93,7 +93,7 @@ pub(crate) fn plain_commit(height: Height) -> BlockCommit {
     commit_of(GROUP, height, changes, 3)
 }
 
-/// Whether the store stands exactly where [`plain_commit`]s up to its tip leave it.
+/// Asserts that the store holds exactly the result of the [`plain_commit`]s up to `tip`.
 pub(crate) fn assert_whole(ledger: &LedgerStore, tip: Height) {
     assert_eq!(ledger.tip(), Some(tip));
     let mut entries = Vec::new();
@@ -113,7 +113,7 @@ pub(crate) fn seal_of(commit: &BlockCommit) -> Seal {
     Seal { outcome: commit.outcome.clone(), signatures: QuorumSignatures::collect([]) }
 }
 
-/// What the ledger promises, in the plainest form: the whole state at every height.
+/// The reference model of the ledger, which keeps the whole state at every height.
 #[derive(Default)]
 pub(crate) struct Model {
     pub(crate) commits: Vec<BlockCommit>,

@@ -9,14 +9,14 @@ fn open(dir: &tempfile::TempDir) -> LedgerDb {
     LedgerDb::open(dir.path(), ChainId(Hash::ZERO), Options::default()).unwrap()
 }
 
-/// Waits for the merges that are due, and returns the runs.
+/// Waits for pending compactions, and returns the sizes of the sorted runs.
 fn settle(instance: &Instance) -> Vec<u64> {
     instance.db().wait_for_compact(&rocksdb::WaitForCompactOptions::default()).unwrap();
     sorted_runs(&instance.db().live_files().unwrap(), HISTORY)
 }
 
 fn add_run(instance: &Instance, key: u8, bytes: usize) -> Vec<u64> {
-    // One large value would go to a blob file.
+    // Write small values, because a large value would go to a blob file.
     for (index, value) in (u32::from(key) << 16..).zip(vec![key; bytes].chunks(250)) {
         instance.db().put_cf(instance.family(HISTORY), index.to_be_bytes(), value).unwrap();
     }
@@ -86,7 +86,7 @@ fn large_values_of_the_history_stay_out_of_tables_after_a_limit() {
 }
 
 #[test]
-fn limits_that_were_set_with_an_error_reach_every_family_and_are_lifted() {
+fn limits_apply_to_every_family_despite_errors_and_can_be_lifted() {
     let dir = tempfile::tempdir().unwrap();
     let instance = open(&dir).instance;
     let merged: Vec<_> = FAMILIES.iter().filter(|(_, shape)| shape.merging().is_some()).collect();

@@ -13,7 +13,7 @@ fn ledger(dir: &std::path::Path) -> LedgerStore {
     Storage::open(dir, options).unwrap().ledger(GROUP)
 }
 
-/// A block that leaves this under the one key.
+/// A block that sets the key `list` to `value`, or deletes it.
 fn commit(height: Height, value: Option<Value>) -> BlockCommit {
     let (chain, epoch, parent) = (ChainId(Hash::ZERO), Epoch(1), BlockId::default());
     let (proposer, payload_root) = (ValidatorIndex(0), Hash::ZERO);
@@ -45,12 +45,12 @@ fn commit(height: Height, value: Option<Value>) -> BlockCommit {
     BlockCommit { block, outcome, receipts: vec![], parties: vec![], changes }
 }
 
-/// What a block does to the list.
+/// A block's change to the list.
 #[derive(Clone, Debug)]
 enum Step {
-    /// So many items of so many bytes come.
+    /// Appends items: (count, bytes per item).
     Append(usize, usize),
-    /// Its items go, but for so many, and others come: as after a delete in the same block.
+    /// Truncates and then appends, as a delete and appends in one block can: (items kept, items appended).
     Rewrite(usize, usize),
     Delete,
     Put,
@@ -60,7 +60,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         30 => (1_usize..4, 1_usize..200).prop_map(|(count, bytes)| Step::Append(count, bytes)),
         1 => (40_usize..80, 1_usize..20).prop_map(|(count, bytes)| Step::Append(count, bytes)),
-        2 => (0_usize..60, 0_usize..3).prop_map(|(kept, came)| Step::Rewrite(kept, came)),
+        2 => (0_usize..60, 0_usize..3).prop_map(|(kept, appended)| Step::Rewrite(kept, appended)),
         1 => Just(Step::Delete),
         1 => Just(Step::Put),
     ];
@@ -75,8 +75,8 @@ fn after(value: Option<&Value>, step: &Step, height: Height) -> Option<Value> {
     let item = |bytes| vec![u8::try_from(height % 251).unwrap(); bytes];
     match step {
         Step::Append(count, bytes) => Some(Value::List([items, vec![item(*bytes); *count]].concat())),
-        Step::Rewrite(kept, came) => {
-            Some(Value::List(items.into_iter().take(*kept).chain(vec![item(7); *came]).collect()))
+        Step::Rewrite(kept, appended) => {
+            Some(Value::List(items.into_iter().take(*kept).chain(vec![item(7); *appended]).collect()))
         }
         Step::Delete => None,
         Step::Put => Some(Value::Bytes(item(9))),
@@ -87,7 +87,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn every_version_of_a_list_is_read_back_whatever_became_of_it(steps in steps()) {
+    fn every_list_version_reads_back_after_any_sequence_of_changes(steps in steps()) {
         let dir = tempfile::tempdir().unwrap();
         let ledger = ledger(dir.path());
         let mut held: Vec<Option<Entry>> = vec![];
@@ -115,7 +115,7 @@ proptest! {
 }
 
 #[test]
-fn appends_to_a_long_list_take_little_more_room_than_what_they_bring() {
+fn appends_to_a_long_list_are_stored_as_small_deltas() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = ledger(dir.path());
     let (item, mut items) = (vec![1; 100], vec![]);
