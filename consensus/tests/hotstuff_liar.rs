@@ -1,5 +1,6 @@
-//! One of four members says anything that verifies: it votes for every block it has seen, gives rounds up with any
-//! certificate, proposes two blocks at once. Messages arrive in any order or never, the others crash. They never fork.
+//! Byzantine fuzzing of HotStuff. One of four members sends random messages that pass verification: votes for any known
+//! block, timeouts with any certificate, and conflicting proposals. Messages are reordered and lost, and honest members
+//! crash. The chain must never fork.
 
 use crate::common::hotstuff::{Stage, block};
 use crate::common::{Choices, base};
@@ -14,7 +15,7 @@ use witan_types::{BlockId, Header, ValidatorIndex};
 
 const LIAR: usize = 3;
 
-/// What the liar has seen, and builds its lies from.
+/// The Byzantine member, with the blocks and certificates from which it forges messages.
 struct Liar {
     setup: Setup,
     headers: BTreeMap<BlockId, Header>,
@@ -33,7 +34,7 @@ impl Liar {
         }
     }
 
-    fn sees(&mut self, message: &Message) {
+    fn observe(&mut self, message: &Message) {
         let (qc, tc) = match message {
             Message::Proposal(proposal) => {
                 self.headers.insert(proposal.block.id(), proposal.block.header.clone());
@@ -56,8 +57,8 @@ impl Liar {
         Vote::sign(&self.setup.instance, &self.setup.key, kind, header.tag, *id)
     }
 
-    /// A certificate, and what else it takes to be in `round` with it, if that was seen.
-    fn grounds(
+    /// Picks a random quorum certificate, plus the previous round's timeout certificate if that is needed and known.
+    fn pick_certificates(
         &self,
         round: Round,
         choices: &mut Choices,
@@ -70,7 +71,7 @@ impl Liar {
 
     fn lie(&self, round: Round, choices: &mut Choices) -> Option<Message> {
         let Setup { instance, key, .. } = &self.setup;
-        let (qc, tc) = self.grounds(round, choices);
+        let (qc, tc) = self.pick_certificates(round, choices);
         Some(match choices.below(4) {
             0 => Message::Vote(self.vote(Kind::Vote, choices)),
             1 => Message::OrderVote(self.vote(Kind::OrderVote, choices)),
@@ -85,43 +86,45 @@ impl Liar {
     }
 }
 
-/// A run of `events` things in an order drawn from `seed`; whether it ends in a fork, and in how many blocks.
+/// Runs `events` random steps from `seed`. Returns whether the chain forked, and the most blocks that an honest member
+/// has decided since its last start.
 fn run(seed: u64, fault: Option<PlantedFault>, events: usize) -> (bool, usize) {
     let mut choices = Choices(seed);
     let mut stage = Stage::of_four_with(fault);
     let mut liar = Liar::new(stage.setup(LIAR));
-    // Some runs are orderly, some are not: how often a round is given up, a member crashes, the liar speaks.
-    let (patience, health, honesty) = (4 + choices.below(60), 20 + choices.below(400), 1 + choices.below(8));
+    // The rates of timeouts, crashes and Byzantine messages vary between runs.
+    let (timeout_once_in, crash_once_in, lie_once_in) =
+        (4 + choices.below(60), 20 + choices.below(400), 1 + choices.below(8));
     for _ in 0..events {
-        let place = choices.place(LIAR);
-        if choices.once_in(honesty) {
-            let round = stage.round(place);
+        let member = choices.place(LIAR);
+        if choices.once_in(lie_once_in) {
+            let round = stage.round(member);
             let lie = if home_of(round, 4).at() == LIAR || choices.once_in(2) {
                 liar.lie(round, &mut choices)
             } else {
                 Some(Message::OrderVote(liar.vote(Kind::OrderVote, &mut choices)))
             };
-            if let Some(verified) = lie.and_then(|lie| stage.verify(LIAR, place, lie).ok()) {
-                stage.give(place, Input::Message(verified));
+            if let Some(verified) = lie.and_then(|lie| stage.verify(LIAR, member, lie).ok()) {
+                stage.feed(member, Input::Message(verified));
             }
         }
-        if choices.once_in(patience) {
-            stage.give_up(place);
-        } else if choices.once_in(health) {
-            stage.restart(place);
+        if choices.once_in(timeout_once_in) {
+            stage.time_out(member);
+        } else if choices.once_in(crash_once_in) {
+            stage.restart(member);
         } else if choices.once_in(40) {
-            stage.resend(place);
-            stage.give(place, Input::Timeout(Timer::Fetch));
+            stage.resend(member);
+            stage.feed(member, Input::Timeout(Timer::Fetch));
         } else if !stage.pool.is_empty() {
             let at = choices.place(stage.pool.len());
             let letter = stage.pool.remove(at);
-            liar.sees(&letter.message);
+            liar.observe(&letter.message);
             if !choices.once_in(10) && letter.from != LIAR {
-                stage.say(letter.from, letter.to, letter.message);
+                stage.inject(letter.from, letter.to, letter.message);
             }
         }
     }
-    let blocks = (0..LIAR).map(|place| stage.decided(place).len()).max().unwrap();
+    let blocks = (0..LIAR).map(|member| stage.decided(member).len()).max().unwrap();
     (stage.has_forked(), blocks)
 }
 
@@ -129,20 +132,20 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_liar_forks_nobody(seed: u64) {
+    fn one_byzantine_member_cannot_fork_the_chain(seed: u64) {
         let (forked, _) = run(seed, None, 600);
         prop_assert!(!forked);
     }
 }
 
 #[test]
-fn the_runs_are_worth_running() {
+fn random_runs_make_progress() {
     let blocks: usize = (0..20).map(|seed| run(seed, None, 600).1).sum();
     assert!(blocks > 20, "only {blocks} blocks were decided in 20 runs");
 }
 
 #[test]
-fn random_runs_find_the_faults_that_need_little_luck() {
+fn random_runs_find_the_easily_triggered_mutants() {
     for fault in [PlantedFault::OrderVoteAfterTimeout, PlantedFault::CommitAcrossGap] {
         assert!((0..1500).any(|seed| run(seed, Some(fault), 600).0), "{fault:?} is found");
     }

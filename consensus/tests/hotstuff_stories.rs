@@ -1,5 +1,5 @@
-//! HotStuff, told as stories: what scripts (`scripts/hotstuff`) tell less well, such as long runs, bounds, and lies
-//! that must not verify.
+//! Directed HotStuff tests for cases that do not suit the scripts in `scripts/hotstuff`: long runs, bounds, and forged
+//! messages that must fail verification.
 
 use crate::common::hotstuff::{Stage, block};
 use crate::common::stage::{Letter, ids};
@@ -14,27 +14,27 @@ use witan_consensus::hotstuff::{
 };
 use witan_types::{BlockId, Hash, Scheme, Wire};
 
-/// Rounds run as they should until `members` have decided `count` blocks; nobody else hears anything.
+/// Runs rounds among `members` until each has decided `count` blocks. Other members receive nothing.
 fn run_among(stage: &mut Stage, members: &[usize], count: usize) {
-    let done = |stage: &Stage| members.iter().all(|place| stage.decided(*place).len() >= count);
-    let hears = |letter: &Letter<Message>| members.contains(&letter.from) && members.contains(&letter.to);
+    let done = |stage: &Stage| members.iter().all(|member| stage.decided(*member).len() >= count);
+    let is_among = |letter: &Letter<Message>| members.contains(&letter.from) && members.contains(&letter.to);
     for _ in 0..10_000 {
         if done(stage) {
             return;
         }
-        match stage.pool.iter().position(hears) {
+        match stage.pool.iter().position(is_among) {
             Some(at) => {
                 let letter = stage.pool.remove(at);
-                stage.say(letter.from, letter.to, letter.message);
+                stage.inject(letter.from, letter.to, letter.message);
             }
-            None => members.iter().for_each(|place| stage.give_up(*place)),
+            None => members.iter().for_each(|member| stage.time_out(*member)),
         }
     }
     assert!(done(stage), "the rounds run");
 }
 
-fn give_up_among(stage: &mut Stage, members: &[usize], round: u64) {
-    members.iter().for_each(|place| stage.give_up(*place));
+fn time_out_among(stage: &mut Stage, members: &[usize], round: u64) {
+    members.iter().for_each(|member| stage.time_out(*member));
     stage.deliver(|letter| {
         letter.is_timeout(round) && members.contains(&letter.from) && members.contains(&letter.to)
     });
@@ -46,21 +46,21 @@ fn a_member_far_behind_fetches_and_decides_every_ancestor_oldest_first() {
     run_among(&mut stage, &[0, 1, 2], 40);
     stage.lose(|_| true);
     stage.resend(3);
-    stage.say(3, 0, Message::Hello(Hello { round: stage.round(3), decided: 100 }));
+    stage.inject(3, 0, Message::Hello(Hello { round: stage.round(3), decided: 100 }));
     for _ in 0..20 {
         stage.deliver(|letter| {
             (letter.from == 3 || letter.to == 3)
                 && (letter.is_fetching() || matches!(letter.message, Message::Certificates(_)))
         });
-        stage.give(3, Input::Timeout(Timer::Fetch));
+        stage.feed(3, Input::Timeout(Timer::Fetch));
     }
     let heights: Vec<u64> = stage.decided(3).iter().map(|block| block.header.height).collect();
     assert_eq!(heights, (101..101 + heights.len() as u64).collect::<Vec<_>>());
     assert!(heights.len() >= 39 && !stage.has_forked());
 }
 
-/// Round 1 runs among all, but nothing from its leader, 1, reaches 2, who leads round 2.
-fn lose_the_line_to_the_next_leader(stage: &mut Stage) {
+/// Runs round 1, but drops all messages from its leader (member 1) to the leader of round 2 (member 2).
+fn cut_link_to_next_leader(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_proposal(1) && letter.to != 2);
     stage.lose(|letter| (letter.from, letter.to) == (1, 2));
     stage.deliver(|letter| letter.is_vote(1));
@@ -82,9 +82,9 @@ fn a_member_that_lacks_a_proposals_parent_asks_the_proposer_at_once() {
 }
 
 #[test]
-fn a_leader_that_hears_of_a_certificate_it_lacks_asks_for_it_and_its_block_at_once() {
+fn a_leader_requests_a_missing_certificate_and_its_block_at_once() {
     let mut stage = Stage::of_four();
-    lose_the_line_to_the_next_leader(&mut stage);
+    cut_link_to_next_leader(&mut stage);
     let asks = |stage: &Stage| stage.pool.iter().any(|letter| matches!(letter.message, Message::Hello(_)));
     stage.deliver(|letter| letter.is_order_vote(1) && (letter.from, letter.to) == (0, 2));
     assert!(!asks(&stage), "one order vote may be a lie, or only faster than the votes");
@@ -95,33 +95,33 @@ fn a_leader_that_hears_of_a_certificate_it_lacks_asks_for_it_and_its_block_at_on
 }
 
 #[test]
-fn a_member_whose_peers_have_truncated_says_so_and_goes_on_from_a_sealed_block() {
+fn a_member_whose_peers_have_truncated_catches_up_from_a_sealed_block() {
     let mut stage = Stage::of_four();
     run_among(&mut stage, &[0, 1, 2], 10);
     stage.lose(|_| true);
     let tenth = stage.decided(0)[9].header.clone();
-    (0..3).for_each(|place| stage.give(place, Input::Stable(sealed(&tenth, 4, Scheme::StandIn))));
-    stage.say(3, 0, Message::Hello(Hello { round: stage.round(3), decided: 100 }));
+    (0..3).for_each(|member| stage.feed(member, Input::Stable(sealed(&tenth, 4, Scheme::StandIn))));
+    stage.inject(3, 0, Message::Hello(Hello { round: stage.round(3), decided: 100 }));
     for _ in 0..5 {
         stage.deliver(|letter| letter.from == 3 || letter.to == 3);
-        stage.give(3, Input::Timeout(Timer::Fetch));
+        stage.feed(3, Input::Timeout(Timer::Fetch));
     }
     assert_eq!(stage.behind(3), Some(110));
     stage.lose(|_| true);
-    stage.give(3, Input::Stable(sealed(&tenth, 4, Scheme::StandIn)));
-    (0..4).for_each(|place| stage.resend(place));
+    stage.feed(3, Input::Stable(sealed(&tenth, 4, Scheme::StandIn)));
+    (0..4).for_each(|member| stage.resend(member));
     run_among(&mut stage, &[0, 1, 2, 3], 2);
     let first = stage.decided(3)[0].header.clone();
     assert_eq!((first.height, first.parent), (111, tenth.id()));
 }
 
 #[test]
-fn a_stable_block_truncates_the_log_and_a_restart_needs_no_more() {
+fn a_member_restarts_from_a_log_truncated_at_the_stable_block() {
     let mut stage = Stage::of_four();
     run_among(&mut stage, &[0, 1, 2, 3], 10);
     let records = stage.disk(0).len();
     let eighth = stage.decided(0)[7].header.clone();
-    stage.give(0, Input::Stable(sealed(&eighth, 4, Scheme::StandIn)));
+    stage.feed(0, Input::Stable(sealed(&eighth, 4, Scheme::StandIn)));
     assert!(stage.truncated(0) > records as u64 / 2, "most records are gone");
     let promised = last_state(stage.disk(0));
     stage.restart_from(0, &eighth);
@@ -143,47 +143,47 @@ fn votes_of_far_rounds_are_not_kept() {
     let setup = stage.setup(3).clone();
     let far = |round| Vote::sign(&setup.instance, &setup.key, Kind::Vote, round, BlockId(Hash([1; 32])));
     let other = |round| Vote::sign(&setup.instance, &setup.key, Kind::Vote, round, BlockId(Hash([2; 32])));
-    // Only a vote that was kept can be found to conflict.
+    // Equivocation is detected only against a stored vote, so evidence shows whether the first vote was stored.
     for round in [ROUND_WINDOW + 2, 1 << 40, u64::MAX] {
-        stage.say(3, 0, Message::Vote(far(round)));
-        stage.say(3, 0, Message::Vote(other(round)));
+        stage.inject(3, 0, Message::Vote(far(round)));
+        stage.inject(3, 0, Message::Vote(other(round)));
         assert!(stage.accused(0).is_empty());
     }
-    stage.say(3, 0, Message::Vote(far(ROUND_WINDOW)));
-    stage.say(3, 0, Message::Vote(other(ROUND_WINDOW)));
+    stage.inject(3, 0, Message::Vote(far(ROUND_WINDOW)));
+    stage.inject(3, 0, Message::Vote(other(ROUND_WINDOW)));
     assert_eq!(stage.accused(0).len(), 1);
 }
 
 #[test]
-fn blocks_that_nobody_asked_for_are_not_taken() {
+fn unsolicited_blocks_are_ignored() {
     let mut stage = Stage::of_four();
     let setup = stage.setup(1).clone();
     let lie = block(&setup, 1, &base(), 9_000);
     stage.lose(|_| true);
-    stage.say(1, 0, Message::Blocks(Blocks(vec![Arc::clone(&lie)])));
+    stage.inject(1, 0, Message::Blocks(Blocks(vec![Arc::clone(&lie)])));
     let fetch = witan_consensus::fetch::Fetch { block: lie.id(), above: 100 };
-    stage.say(2, 0, Message::Fetch(fetch));
+    stage.inject(2, 0, Message::Fetch(fetch));
     assert!(matches!(stage.pool.last().unwrap().message, Message::Gone(100)));
 }
 
 #[test]
-fn a_member_that_asks_for_blocks_without_end_is_answered_now_and_then_only() {
+fn repeated_fetches_are_rate_limited() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
     let fetch = witan_consensus::fetch::Fetch { block: base().id(), above: 0 };
-    (0..100).for_each(|_| stage.say(2, 0, Message::Fetch(fetch)));
+    (0..100).for_each(|_| stage.inject(2, 0, Message::Fetch(fetch)));
     assert_eq!(stage.pool.len(), 1);
 }
 
 #[test]
-fn a_member_that_asks_for_each_new_block_gets_it_at_once_and_once() {
+fn fetches_of_newer_blocks_are_answered_immediately_but_only_once() {
     let mut stage = Stage::of_four();
     run_among(&mut stage, &[0, 1, 2], 4);
     stage.lose(|_| true);
     let blocks: Vec<_> = stage.decided(0)[..4].to_vec();
     for block in [&blocks[1], &blocks[1], &blocks[3], &blocks[0]] {
         let fetch = witan_consensus::fetch::Fetch { block: block.id(), above: 100 };
-        stage.say(3, 0, Message::Fetch(fetch));
+        stage.inject(3, 0, Message::Fetch(fetch));
     }
     let given = stage.pool.iter().map(|letter| match &letter.message {
         Message::Blocks(Blocks(blocks)) => blocks.iter().map(|block| block.header.height).collect(),
@@ -193,11 +193,11 @@ fn a_member_that_asks_for_each_new_block_gets_it_at_once_and_once() {
 }
 
 #[test]
-fn timeouts_grow_by_half_to_a_cap_and_are_said_again_at_the_base_rate() {
+fn timeouts_grow_by_half_to_a_cap_and_are_resent_at_the_base_rate() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
     for round in 1..=12 {
-        give_up_among(&mut stage, &[0, 1, 2], round);
+        time_out_among(&mut stage, &[0, 1, 2], round);
         stage.lose(|_| true);
     }
     let waits: Vec<Duration> = stage
@@ -216,7 +216,7 @@ fn timeouts_grow_by_half_to_a_cap_and_are_said_again_at_the_base_rate() {
 }
 
 #[test]
-fn certificates_of_round_zero_are_believed_for_the_base_alone() {
+fn a_round_zero_certificate_is_accepted_only_for_the_base_block() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
     let setup = stage.setup(1).clone();
@@ -225,37 +225,37 @@ fn certificates_of_round_zero_are_believed_for_the_base_alone() {
     let lie = block(&setup, 1, &elsewhere, 9_000);
     let justify = QuorumCertificate::of_base(elsewhere.id());
     let proposal = Proposal::sign(&setup.instance, &setup.key, lie, justify, None);
-    stage.say(1, 0, Message::Proposal(proposal));
+    stage.inject(1, 0, Message::Proposal(proposal));
     assert!(stage.pool.is_empty(), "no vote, no fetch");
 }
 
-/// Every kind of message that a running group says, with its author.
+/// Sample messages from a running group, each with its sender, covering every signed kind.
 fn sample() -> (Stage, Vec<(usize, Message)>) {
     let mut stage = Stage::of_four();
-    let mut said: Vec<(usize, Message)> = Vec::new();
+    let mut sent: Vec<(usize, Message)> = Vec::new();
     let mut keep =
-        |stage: &Stage| said.extend(stage.pool.iter().map(|letter| (letter.from, letter.message.clone())));
+        |stage: &Stage| sent.extend(stage.pool.iter().map(|letter| (letter.from, letter.message.clone())));
     stage.deliver(|letter| letter.is_proposal(1));
     keep(&stage);
     stage.deliver(|letter| letter.is_vote(1));
     keep(&stage);
-    give_up_among(&mut stage, &[0, 1, 2, 3], 2);
+    time_out_among(&mut stage, &[0, 1, 2, 3], 2);
     keep(&stage);
     stage.deliver(|letter| letter.is_proposal(3));
-    stage.give_up(0);
+    stage.time_out(0);
     keep(&stage);
-    stage.say(3, 0, Message::Hello(Hello { round: 0, decided: 0 }));
+    stage.inject(3, 0, Message::Hello(Hello { round: 0, decided: 0 }));
     keep(&stage);
-    said.sort_by_key(|(from, message)| (*from, message.encode()));
-    said.dedup();
-    (stage, said)
+    sent.sort_by_key(|(from, message)| (*from, message.encode()));
+    sent.dedup();
+    (stage, sent)
 }
 
 proptest! {
     #[test]
-    fn no_changed_byte_of_a_signed_message_verifies(pick: prop::sample::Index, at: prop::sample::Index, flip in 1_u8..) {
-        let (stage, said) = sample();
-        let signed: Vec<_> = said.into_iter().filter(|(_, message)| !matches!(message, Message::Hello(_))).collect();
+    fn changing_any_byte_of_a_signed_message_invalidates_it(pick: prop::sample::Index, at: prop::sample::Index, flip in 1_u8..) {
+        let (stage, sent) = sample();
+        let signed: Vec<_> = sent.into_iter().filter(|(_, message)| !matches!(message, Message::Hello(_))).collect();
         let (from, message) = pick.get(&signed);
         let mut bytes = message.encode();
         *at.get_mut(&mut bytes) ^= flip;
@@ -266,10 +266,10 @@ proptest! {
     }
 
     #[test]
-    fn what_one_member_signed_does_not_verify_as_anothers(pick: prop::sample::Index, other in 0_usize..6) {
-        let (stage, said) = sample();
+    fn a_signed_message_verifies_only_from_its_author(pick: prop::sample::Index, other in 0_usize..6) {
+        let (stage, sent) = sample();
         let authored = |message: &Message| !matches!(message, Message::Certificates(_) | Message::Hello(_));
-        let signed: Vec<_> = said.into_iter().filter(|(_, message)| authored(message)).collect();
+        let signed: Vec<_> = sent.into_iter().filter(|(_, message)| authored(message)).collect();
         let (from, message) = pick.get(&signed).clone();
         prop_assert_eq!(stage.verify(other, 2, message).is_ok(), other == from);
     }
@@ -277,8 +277,8 @@ proptest! {
 
 #[test]
 fn a_timeout_certificate_that_hides_its_highest_certificate_is_refused() {
-    let (stage, said) = sample();
-    let (from, mut proposal) = said
+    let (stage, sent) = sample();
+    let (from, mut proposal) = sent
         .into_iter()
         .find_map(|(from, message)| match message {
             Message::Proposal(proposal) if proposal.tc.is_some() => Some((from, proposal)),
@@ -294,20 +294,20 @@ fn a_timeout_certificate_that_hides_its_highest_certificate_is_refused() {
         Message::Proposal(Proposal::sign(&setup.instance, &setup.key, block, justify, tc))
     };
     assert!(matches!(stage.verify(from, 0, sign(&proposal)), Err(Rejected::Inconsistent(_))));
-    // Nor do lower rounds under the same signatures pass.
+    // Lowering the reported rounds to match invalidates the signatures.
     proposal.tc.as_mut().unwrap().high_rounds.fill(0);
     assert_eq!(
         stage.verify(from, 0, sign(&proposal)).err(),
         Some(Rejected::BadSignature("a timeout certificate"))
     );
-    // Nor no certificate at all.
+    // The proposal is also rejected without a timeout certificate.
     let stripped = Proposal { tc: None, ..genuine.clone() };
     assert!(stage.verify(from, 0, sign(&stripped)).is_err());
     assert!(stage.verify(from, 0, sign(&genuine)).is_ok());
 }
 
 #[test]
-fn a_lone_member_decides_only_what_its_disk_holds() {
+fn a_single_member_decides_only_after_its_records_are_durable() {
     use witan_consensus::engine::{Draft, Engine, Tick};
     use witan_consensus::hotstuff::HotStuff;
     let setup = crate::common::setup::<HotStuff>(0, 1, witan_types::Scheme::StandIn, 1);

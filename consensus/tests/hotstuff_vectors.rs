@@ -1,4 +1,4 @@
-//! Known answers for everything that HotStuff puts on the wire or into its log: see `common/vectors.rs`.
+//! Test vectors for HotStuff's messages, records and timers: see `common/vectors.rs`.
 
 use crate::common::vectors::{INSTANCE, block, check, key, wire};
 use witan_consensus::fetch::{Blocks, Fetch};
@@ -75,6 +75,6 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[test]
-fn every_message_and_record_has_the_bytes_it_always_had() {
+fn encodings_match_the_vectors() {
     check("hotstuff", &vectors());
 }

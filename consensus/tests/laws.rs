@@ -1,4 +1,4 @@
-//! Every engine obeys the laws of the test kit.
+//! Checks every engine against the safety and liveness properties ("laws") of `witan_consensus::kit`.
 
 #[path = "../examples/sequencer.rs"]
 #[expect(dead_code, reason = "the example's main function")]
@@ -60,7 +60,7 @@ fn raft_commitments(author: usize, to: To, message: &raft::Message) -> Vec<(Stri
     }
 }
 
-/// A ballot has one block at each height.
+/// The proposals in a message, keyed by height and ballot: a ballot may propose only one block per height.
 fn proposals<B: std::fmt::Debug>(message: &replication::Message<B>) -> Vec<(String, String)> {
     let replication::Message::Accept(accept) = message else { return Vec::new() };
     let proposal = |block: &Arc<Block>| {
@@ -95,9 +95,9 @@ fn primary_backup() -> Subject<PrimaryBackup> {
     Subject { commitments, ..Subject::default() }
 }
 
-/// Marks require every decided block through loss, delay and crashes. They are reached once the group has recovered, done
-/// more work and come to rest.
-fn polls_are_fresh_and_end<E: Engine + 'static>(subject: &Subject<E>, size: usize, seed: u64) {
+/// Checks that strict reads miss no decided block despite loss, delay and crashes. Also checks that every mark is
+/// reached once the group has recovered, decided more blocks and become idle.
+fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, seed: u64) {
     let (mut cluster, polls) = Polls::cluster(subject, E::mark, size, seed);
     cluster.run(2_000);
     cluster.heal();
@@ -107,8 +107,8 @@ fn polls_are_fresh_and_end<E: Engine + 'static>(subject: &Subject<E>, size: usiz
     polls.borrow().assert_fresh_and_reached(&cluster.chain);
 }
 
-/// The work ends amid the faults, and as many members stay down as the group tolerates. The other engines may then need one
-/// more block to reach their marks, as `marks.rs` shows.
+/// Work stops while faults are still occurring, and as many members stay down as the group tolerates. The other engines
+/// may then need one more block to reach their marks, as `marks.rs` shows.
 #[test]
 fn hotstuff_and_raft_reach_their_marks_without_new_work() {
     fn check<E: Engine + 'static>(subject: &Subject<E>, seed: u16) {
@@ -159,8 +159,8 @@ macro_rules! laws {
                 }
 
                 #[test]
-                fn marks_require_every_decided_block_and_are_reached_at_rest(seed: u64, size in 1_usize..8) {
-                    polls_are_fresh_and_end(&$engine(), size, seed);
+                fn marks_cover_every_decided_block_and_are_reached_when_idle(seed: u64, size in 1_usize..8) {
+                    check_strict_reads(&$engine(), size, seed);
                 }
 
                 #[test]
@@ -190,30 +190,30 @@ fn an_engine_of_another_crate_can_be_tested() {
     (0..20).for_each(sequencer::check);
 }
 
-/// How long four members take for 100 blocks on a fast network, if nothing arrives from the one to the other.
-fn time_with_cut_line(line: Option<(usize, usize)>) -> u128 {
+/// The milliseconds that four members need for 100 blocks on a fast network, with the one-way `link` (from, to) cut.
+fn time_with_cut_link(link: Option<(usize, usize)>) -> u128 {
     let fast = Weather { delay_ms: 1, ..Weather::FAIR };
     let mut cluster = Cluster::new(&hotstuff(), 4, 3, fast);
-    line.into_iter().for_each(|(from, to)| cluster.cut_line(from, to));
+    link.into_iter().for_each(|(from, to)| cluster.cut_line(from, to));
     while cluster.highest() < 200 {
         assert!(cluster.run(1), "a group with work is never still");
     }
     cluster.now_ms()
 }
 
-/// Leaders take turns, so whoever misses what one of them says would hold all others up in its own turn.
+/// Leaders rotate, so a member that misses one leader's messages could stall the whole group in its own turn.
 #[test]
-fn one_cut_line_hardly_slows_hotstuff() {
-    let whole = time_with_cut_line(None);
+fn one_cut_link_hardly_slows_hotstuff() {
+    let whole = time_with_cut_link(None);
     for (from, to) in (0..4).flat_map(|from| (0..4).map(move |to| (from, to))).filter(|(from, to)| from != to)
     {
-        let cut = time_with_cut_line(Some((from, to)));
+        let cut = time_with_cut_link(Some((from, to)));
         assert!(cut * 2 < whole * 3, "{cut} ms instead of {whole} without the line from {from} to {to}");
     }
 }
 
 #[test]
-fn quorum_engines_recover_from_an_hour_apart() {
+fn quorum_engines_recover_from_an_hour_long_partition() {
     (4..8).for_each(|size| hotstuff().recovers_from_an_hour_apart(size, 3));
     (4..8).for_each(|size| pbft().recovers_from_an_hour_apart(size, 3));
     for size in [4, 6] {
@@ -222,8 +222,8 @@ fn quorum_engines_recover_from_an_hour_apart() {
     }
 }
 
-/// After a partition, the members of Besu's QBFT waited far apart and for long (hyperledger/besu #7642). Here members without a
-/// quorum stay in one round, view or term, so their timeouts do not grow.
+/// After a partition, Besu's QBFT members sat in different rounds with long timeouts (hyperledger/besu #7642). Here,
+/// members without a quorum stay in one round, view or term, so their timeouts do not grow.
 #[test]
 fn without_a_quorum_no_engine_needs_a_cap_on_timeouts() {
     fn uncapped<E: Engine>(subject: Subject<E>) {

@@ -1,6 +1,6 @@
-//! The engines, from outside.
+//! Integration tests of the consensus engines.
 //!
-//! One program for all of them: each would be compiled and linked with everything else.
+//! They share one binary, because separate binaries would each be compiled and linked with all dependencies.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

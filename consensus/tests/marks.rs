@@ -1,5 +1,5 @@
-//! The two functions of the poll rule, and marks that no decided block reaches. `models/polls.rs` and `laws.rs` check the
-//! rule itself.
+//! Tests of `marks::required` and `marks::reached`, and of strict reads that stall on a mark above every decided block.
+//! `models/polls.rs` and `laws.rs` check that reads are never stale.
 
 use crate::common::stage::{Drafts, Stage, Staged};
 use crate::common::{BASE_TIMEOUT, MAX_TIMEOUT, base};
@@ -19,7 +19,7 @@ fn the_required_mark_is_the_highest_of_the_lowest_quorum() {
 }
 
 #[test]
-fn too_few_marks_or_an_empty_quorum_end_no_poll() {
+fn too_few_marks_or_an_empty_quorum_give_no_required_mark() {
     assert_eq!(required([7, 3], 3), None);
     assert_eq!(required([], 1), None);
     assert_eq!(required([7, 3], 0), None);
@@ -31,7 +31,7 @@ fn an_inflated_mark_counts_only_until_a_quorum_of_others_has_answered() {
     assert_eq!(required([4, Mark::MAX, 5, 5], 3), Some(5));
 }
 
-/// The models and the laws rely on this to check all quorums and all later answers at once.
+/// The models and `laws.rs` rely on this monotonicity to cover all quorums and all later answers with one check.
 #[test]
 fn neither_a_higher_mark_nor_a_missing_one_lowers_the_required_mark() {
     for digits in 0..256 {
@@ -75,34 +75,34 @@ fn under_the_other_engines_a_ledger_reaches_its_height() {
     }
 }
 
-/// Lets a hundred timeouts pass without work, among a quorum of members that hear each other. Returns the mark that a poll
-/// of them requires, and the highest height that any has decided.
-fn rest<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height) {
-    quorum.iter().for_each(|place| stage.give(*place, Input::Pending(false)));
+/// Runs the connected members of `quorum` for 100 timeouts without work. Returns the mark that a strict read of these
+/// members requires, and their highest decided height.
+fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height) {
+    quorum.iter().for_each(|member| stage.feed(*member, Input::Pending(false)));
     for _ in 0..100 {
-        for place in quorum {
+        for member in quorum {
             stage.deliver(|letter| letter.is_between(quorum));
-            stage.fire_timers(*place);
+            stage.fire_timers(*member);
         }
         stage.deliver(|letter| letter.is_between(quorum));
         stage.lose(|_| true);
         stage.now += BASE_TIMEOUT;
     }
-    let marks = quorum.iter().map(|place| stage.engine(*place).mark().unwrap());
-    let decided = quorum.iter().map(|place| stage.status(*place).decided);
+    let marks = quorum.iter().map(|member| stage.engine(*member).mark().unwrap());
+    let decided = quorum.iter().map(|member| stage.status(*member).decided);
     (required(marks, quorum.len()).unwrap(), decided.max().unwrap())
 }
 
 /// An idle group neither decides nor drops an abandoned block at `height`, so a reader must cause another block.
 fn is_reached_only_by_new_work<E: Staged>(stage: &mut Stage<E>, quorum: &[usize], height: Height) {
-    assert_eq!(rest(stage, quorum), (height, height - 1));
-    assert!(quorum.iter().filter(|place| stage.draft(**place)).count() > 0);
-    assert_eq!(rest(stage, quorum), (height, height));
+    assert_eq!(run_idle(stage, quorum), (height, height - 1));
+    assert!(quorum.iter().filter(|member| stage.draft(**member)).count() > 0);
+    assert_eq!(run_idle(stage, quorum), (height, height));
 }
 
 #[test]
 fn a_block_that_the_primary_sent_and_lost_stalls_polls_until_the_next_block() {
-    let mut stage = Stage::<PrimaryBackup>::told(2, Drafts::WhenTold, None);
+    let mut stage = Stage::<PrimaryBackup>::recording(2, Drafts::WhenTold, None);
     stage.deliver(|_| true);
     stage.draft(0);
     stage.deliver(|_| true);
@@ -121,13 +121,13 @@ fn a_pbft_commit_that_a_new_view_dropped_stalls_polls_until_the_next_block() {
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
     stage.deliver(|letter| letter.is_prepare(0, 101) && letter.to == 2);
     stage.lose(|_| true);
-    stage.ask_for(&[0, 1, 3], 1);
+    stage.change_view_to(&[0, 1, 3], 1);
     is_reached_only_by_new_work(&mut stage, &[0, 1, 2], 101);
 }
 
 #[test]
 fn a_block_that_only_a_deposed_paxos_leader_holds_stalls_polls_until_the_next_block() {
-    let mut stage = Stage::<Paxos>::told(3, Drafts::WhenTold, None);
+    let mut stage = Stage::<Paxos>::recording(3, Drafts::WhenTold, None);
     stage.now += 2 * MAX_TIMEOUT;
     stage.fire_timers(0);
     stage.deliver(|_| true);

@@ -1,8 +1,8 @@
-//! Models of the safety rules, explored to the last state: each calls the production rules (`rules.rs` of an engine) and
-//! lets an adversary do everything else. Where a simulation samples, a model of a few members and rounds is exhausted.
+//! Exhaustive model checking of the safety rules. Each model calls an engine's production `rules.rs` and leaves all
+//! other choices to an adversary. Unlike a simulation, it visits every state, but only for a few members and rounds.
 //!
-//! A model that sees nothing would pass as well, so each also runs with rules broken one by one, and must find the fork.
-//! The engines' models also check the rule of strict reads ([`polls`]), and must find a stale read under its mutants.
+//! To show that a model can detect bugs, it also runs with each rule broken in turn, and must then find a fork. The
+//! engines' models also check the rule of strict reads ([`polls`]), and must find a stale read under its mutants.
 //!
 //! ```sh
 //! cargo test -p witan-consensus --test all models -- --nocapture             # prints how many states there are
@@ -31,8 +31,8 @@ pub fn is_soak() -> bool {
     std::env::var_os("WITAN_MODEL_SOAK").is_some()
 }
 
-/// Explores everything, one state for all that differ only in who is who. Everything that should be possible must be,
-/// and agreement must hold.
+/// Explores all states, merging symmetric states through `representative`. Asserts that every `always` property holds
+/// and that every `sometimes` property is reachable.
 pub fn holds<M>(name: &str, model: M, representative: fn(&M::State) -> M::State)
 where
     M: Model + Send + Sync + 'static,
@@ -45,7 +45,7 @@ where
     checker.assert_properties();
 }
 
-/// Looks for a fork, and shows the way to it.
+/// Asserts that the model can fork, and prints the trace.
 pub fn forks<M>(name: &str, model: M, representative: fn(&M::State) -> M::State)
 where
     M: Model + Send + Sync + 'static,
@@ -55,7 +55,7 @@ where
     violates(AGREEMENT, name, model, representative);
 }
 
-/// Looks for a stale read, and shows the way to it.
+/// Asserts that the model allows a stale read, and prints the trace.
 pub fn reads_stale<M>(name: &str, model: M, representative: fn(&M::State) -> M::State)
 where
     M: Model + Send + Sync + 'static,
@@ -65,7 +65,7 @@ where
     violates(polls::FRESH, name, model, representative);
 }
 
-/// Looks for a counterexample to a property, and shows it.
+/// Asserts that `property` has a counterexample, and prints the trace.
 pub fn violates<M>(property: &'static str, name: &str, model: M, representative: fn(&M::State) -> M::State)
 where
     M: Model + Send + Sync + 'static,

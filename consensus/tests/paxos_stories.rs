@@ -1,4 +1,4 @@
-//! Directed runs of Paxos. Those with a mutant fork the chain under it, and only then.
+//! Directed tests of Paxos. A scenario with a mutant must violate safety with the mutant, and not without it.
 
 use crate::common::stage::{Drafts, Letter, Staged, forks_only_under, ids};
 use crate::common::{MAX_TIMEOUT, sealed};
@@ -38,23 +38,23 @@ fn is_phase_two(letter: &Letter<Message>) -> bool {
     matches!(letter.message, Message::Replication(_))
 }
 
-fn leads(stage: &Stage, place: usize) -> bool {
-    stage.status(place).leader == Some(stage.setup(place).me)
+fn leads(stage: &Stage, member: usize) -> bool {
+    stage.status(member).leader == Some(stage.setup(member).me)
 }
 
 /// Restarts a member, and lets it time out until it probes.
-fn time_out(stage: &mut Stage, place: usize) {
+fn time_out(stage: &mut Stage, member: usize) {
     stage.lose(|_| true);
-    stage.restart(place);
+    stage.restart(member);
     stage.now += 2 * MAX_TIMEOUT;
-    stage.fire_timers(place);
+    stage.fire_timers(member);
 }
 
-/// Runs phase one of a member with these acceptors. Nothing of phase two is delivered.
-fn elect(stage: &mut Stage, place: usize, acceptors: &[usize]) {
+/// Runs phase one between `member` and `acceptors`. No phase-two message is delivered.
+fn elect(stage: &mut Stage, member: usize, acceptors: &[usize]) {
     acceptors.iter().for_each(|acceptor| stage.restart(*acceptor));
-    time_out(stage, place);
-    let members = [acceptors, &[place]].concat();
+    time_out(stage, member);
+    let members = [acceptors, &[member]].concat();
     stage.deliver(|letter| !is_phase_two(letter) && letter.is_between(&members));
 }
 
@@ -72,7 +72,7 @@ fn propose(stage: &mut Stage, leader: usize, members: &[usize]) {
     replicate(stage, members);
 }
 
-/// Members 0 and 1 choose a block, and then 2 leads with the promise of 1.
+/// Members 0 and 1 choose a block. Member 2 then becomes leader with a promise from member 1.
 fn chosen_then_succeeded(stage: &mut Stage) {
     elect(stage, 0, &[1]);
     propose(stage, 0, &[0, 1]);
@@ -90,7 +90,7 @@ fn a_stable_leader_skips_phase_one_and_pipelines() {
     assert_eq!((0..10).filter(|_| stage.draft(0)).count() as u64, replication::IN_FLIGHT);
     assert!(stage.pool.iter().all(is_phase_two));
     stage.deliver(is_phase_two);
-    assert!(stage.pool.is_empty() && (0..3).all(|place| stage.decided(place).len() == 4));
+    assert!(stage.pool.is_empty() && (0..3).all(|member| stage.decided(member).len() == 4));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_member_with_an_empty_log_leads_and_recovers_the_same_blocks_without_a_new_o
 }
 
 #[test]
-fn a_deaf_member_does_not_preempt_the_leader() {
+fn a_member_that_receives_nothing_does_not_preempt_the_leader() {
     let mut stage = stage(3);
     elect(&mut stage, 0, &[1]);
     for _ in 0..5 {
@@ -123,11 +123,11 @@ fn a_deaf_member_does_not_preempt_the_leader() {
 fn of_two_duelling_proposers_the_higher_ballot_wins() {
     let mut stage = stage(3);
     stage.now += 2 * MAX_TIMEOUT;
-    [0, 2].into_iter().for_each(|place| stage.fire_timers(place));
+    [0, 2].into_iter().for_each(|member| stage.fire_timers(member));
     stage.deliver(|letter| matches!(letter.message, Message::Probe(_) | Message::Support(_)));
     assert_eq!(stage.pool.iter().filter(|it| matches!(it.message, Message::Prepare(..))).count(), 4);
     stage.deliver(|_| true);
-    assert_eq!([0, 1, 2].map(|place| leads(&stage, place)), [false, false, true]);
+    assert_eq!([0, 1, 2].map(|member| leads(&stage, member)), [false, false, true]);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_leader_that_stops_hands_over_without_a_timeout() {
     let mut stage = stage(3);
     elect(&mut stage, 0, &[1, 2]);
     propose(&mut stage, 0, &[0, 1]);
-    stage.give(0, Input::Leaving);
+    stage.feed(0, Input::Leaving);
     stage.deliver(|letter| letter.to != 0);
     assert!(leads(&stage, 1) && stage.decided(2).len() == 1);
 }
@@ -188,13 +188,13 @@ fn a_small_quorum_forks() {
     });
 }
 
-/// Member 1 promises a higher ballot and restarts. Then the proposal of the lower ballot reaches it, and
-/// both reach member 3.
+/// Member 1 promises a higher ballot, restarts, and then receives the lower ballot's proposal. Member 3 receives the
+/// proposals of both ballots.
 fn late_proposal(stage: &mut Stage) {
     elect(stage, 0, &[1, 3]);
     stage.draft(0);
     let late = stage.pool.clone();
-    // Member 1 knows the first ballot, so the second is higher.
+    // Member 2 learns the first ballot from member 1, and so picks a higher ballot.
     time_out(stage, 2);
     stage.deliver(|letter| !is_phase_two(letter) && letter.is_between(&[1, 2, 4]));
     stage.draft(2);
@@ -282,7 +282,7 @@ fn a_promise_past_a_truncated_log_forks() {
         elect(stage, 0, &[1, 2]);
         propose(stage, 0, &[0, 1, 2]);
         let header = stage.decided(0)[0].header.clone();
-        stage.give(2, Input::Stable(sealed(&header, 5, Scheme::StandIn)));
+        stage.feed(2, Input::Stable(sealed(&header, 5, Scheme::StandIn)));
         stage.restart_from(2, &header);
         time_out(stage, 4);
         stage.deliver(|letter| {
@@ -313,7 +313,7 @@ fn an_answer_to_an_earlier_ballot_forks() {
     });
 }
 
-/// The stage syncs every record at once, so this steps a copy of the leader.
+/// `Stage` makes every record durable at once, so this test steps a copy of the leader directly.
 #[test]
 fn a_leader_that_counts_its_unwritten_copy_decides_too_early() {
     for fault in [None, Some(PlantedFault::Replication(PhaseTwo::CountsUnwritten))] {

@@ -1,4 +1,4 @@
-//! PBFT in a group that collects its votes.
+//! PBFT with vote collection: members send their votes to the leader, which broadcasts the certificates.
 
 use crate::common::pbft::{Stage, block};
 use crate::common::{BASE_TIMEOUT, base};
@@ -9,12 +9,12 @@ use witan_types::ValidatorIndex;
 const SIZE: usize = 16;
 const MISLED: usize = 15;
 
-/// A group whose leader has made its first proposals, and that leader.
+/// Returns a group that uses vote collection, and the index of its leader, whose first proposals are in flight.
 fn collecting() -> (Stage, usize) {
     let mut stage = Stage::new(SIZE, None);
-    for place in 0..SIZE {
-        let others = (0..16).map(ValidatorIndex).filter(|it| it.at() != place);
-        stage.give(place, Input::Collectors(others.collect()));
+    for member in 0..SIZE {
+        let others = (0..16).map(ValidatorIndex).filter(|it| it.at() != member);
+        stage.feed(member, Input::Collectors(others.collect()));
     }
     (stage, leader_of(0, base().height + 1, SIZE).at())
 }
@@ -23,14 +23,14 @@ fn accusers(stage: &Stage, leader: usize) -> usize {
     (0..SIZE).filter(|it| stage.accused(*it).iter().any(|evidence| evidence.validator.at() == leader)).count()
 }
 
-/// The leader shows one member two blocks of a fork, and decides `lag` others with the rest.
+/// The leader equivocates: it proposes two blocks to `MISLED`, and decides `lag` different blocks with the others.
 fn misled(lag: u64) -> (Stage, usize) {
     let (mut stage, leader) = collecting();
     let (setup, mut parent) = (stage.setup(leader).clone(), base());
     for _ in 0..2 {
         let rival = block(&setup, leader, &parent, parent.time_ms + 7);
         parent = rival.header.clone();
-        stage.say(
+        stage.inject(
             leader,
             MISLED,
             Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, rival)),
@@ -54,10 +54,10 @@ fn a_leader_with_two_proposals_is_exposed_once_without_a_fallback() {
         let is_proof = |message: &Message| matches!(message, Message::Final(_));
         let proof = stage.pool.iter().rfind(|it| it.to == MISLED && is_proof(&it.message)).unwrap().clone();
         stage.lose(|_| true);
-        stage.say(leader, MISLED, proof.message);
+        stage.inject(leader, MISLED, proof.message);
         for _ in 0..4 {
             stage.now += BASE_TIMEOUT;
-            stage.give(MISLED, Input::Timeout(Timer::Fetch));
+            stage.feed(MISLED, Input::Timeout(Timer::Fetch));
             stage.deliver(|letter| letter.is_fetch());
         }
         assert_eq!(stage.status(MISLED).decided, base().height + lag);
@@ -73,13 +73,13 @@ fn a_leader_with_two_proposals_is_exposed_once_without_a_fallback() {
 fn a_late_fallback_still_exposes_the_leader() {
     let (mut stage, leader) = misled(20);
     stage.lose(|_| true);
-    stage.say_again(MISLED);
+    stage.resend(MISLED);
     stage.deliver(|letter| letter.from == MISLED && matches!(letter.message, Message::Prepare(_)));
     assert_eq!(accusers(&stage, leader), SIZE - 1);
 }
 
 #[test]
-fn an_honest_leader_has_no_rival() {
+fn an_honest_leader_is_not_accused_of_equivocation() {
     let (mut stage, leader) = collecting();
     let height = base().height + 1;
     stage.deliver(|letter| match &letter.message {
@@ -97,6 +97,6 @@ fn an_honest_leader_has_no_rival() {
     let (forged, repeated) =
         (prepare(MISLED, Point { id: base().id(), ..decided }), prepare(leader, decided));
     assert!(stage.verify(MISLED, 1, forged).is_err());
-    stage.say(MISLED, 1, repeated);
+    stage.inject(MISLED, 1, repeated);
     assert_eq!(accusers(&stage, leader), 0);
 }

@@ -1,5 +1,5 @@
-//! The mutation gate of PBFT's rules: each story ends with two different final blocks under its planted fault, and with
-//! one chain without it. A rule that one of these lets go unbroken would be a rule nobody needs.
+//! Mutation tests of PBFT's safety rules. Each scenario forks the chain with its mutant and not without it, which shows
+//! that the mutated rule is necessary.
 
 use crate::common::base;
 use crate::common::pbft::{Stage, block, leader};
@@ -15,7 +15,7 @@ use witan_consensus::pbft::{
 use witan_types::codec::encode;
 use witan_types::{Block, QuorumSignatures, ValidatorIndex, sha256};
 
-/// Plays a story with and without its fault.
+/// Runs `story` with and without a mutant, and asserts that the chain forks only with the mutant.
 fn forks_only_under(fault: PlantedFault, story: impl Fn(&mut Stage)) {
     let mut honest = Stage::of_four();
     story(&mut honest);
@@ -25,24 +25,24 @@ fn forks_only_under(fault: PlantedFault, story: impl Fn(&mut Stage)) {
     assert!(faulty.has_forked(), "the story finds the fault");
 }
 
-/// 3, which leads the first heights in view 0, says another block at height 101 than its own to some members.
-fn say_another_block(stage: &mut Stage, members: &[usize]) -> Arc<Block> {
+/// Member 3, the first leader of view 0, equivocates: it proposes a second block at height 101 to `members`.
+fn propose_conflicting_block(stage: &mut Stage, members: &[usize]) -> Arc<Block> {
     let setup = stage.setup(3).clone();
     let another = block(&setup, 3, &base(), base().time_ms + 9);
     let lie = PrePrepare::sign(&setup.instance, &setup.key, 0, Arc::clone(&another));
-    members.iter().for_each(|place| stage.say(3, *place, Message::PrePrepare(lie.clone())));
+    members.iter().for_each(|member| stage.inject(3, *member, Message::PrePrepare(lie.clone())));
     another
 }
 
-/// 3 commits a block at height 101 in view 0, whatever it saw, and says so to one member.
-fn commit_falsely(stage: &mut Stage, to: usize, block: &Block) {
+/// Sends `to` a commit from member 3 for `block` at height 101 in view 0, whether or not the block is prepared.
+fn forge_commit(stage: &mut Stage, to: usize, block: &Block) {
     let setup = stage.setup(3).clone();
     let point = Point { height: 101, id: block.id() };
     let vote = Vote::sign(&setup.instance, &setup.key, Kind::Commit, 0, point);
-    stage.say(3, to, Message::Commit(vote));
+    stage.inject(3, to, Message::Commit(vote));
 }
 
-/// The block that `from` proposes at 101.
+/// The block that `from` proposes at height 101.
 fn proposed_by(stage: &Stage, from: usize) -> Arc<Block> {
     let proposed = stage.pool.iter().find_map(|letter| match &letter.message {
         Message::PrePrepare(it) if letter.from == from && it.prepare.block.height == 101 => {
@@ -54,9 +54,9 @@ fn proposed_by(stage: &Stage, from: usize) -> Arc<Block> {
 }
 
 #[test]
-fn one_certificate_taken_for_all_heights_forks() {
+fn using_one_certificate_for_all_heights_forks() {
     forks_only_under(PlantedFault::OneCertificateForAll, |stage| {
-        // Four heights are prepared and committed in view 0; only 0 hears the commits, and decides them.
+        // All prepare and commit four heights in view 0. Only member 0 receives the commits, and decides.
         for height in 101..=104 {
             stage.deliver(|letter| letter.is_pre_prepare(0, height));
             stage.deliver(|letter| letter.is_prepare(0, height));
@@ -66,50 +66,50 @@ fn one_certificate_taken_for_all_heights_forks() {
         });
         assert_eq!(stage.decided(0).len(), 4);
         stage.lose(|_| true);
-        // View 2 proposes all four again, and prepares only the first of them again.
+        // View 2 re-proposes all four blocks, but only the first gets a new prepared certificate.
         let others = [1, 2, 3];
-        stage.ask_for(&others, 2);
+        stage.change_view_to(&others, 2);
         stage.deliver(|letter| letter.is_prepare(2, 101) && letter.is_among(&others));
         stage.lose(|_| true);
-        // So view 3 must go by the certificates of view 2 at that height, and of view 0 above.
-        stage.ask_for(&others, 3);
+        // View 3 must therefore use the certificate of view 2 at height 101, and those of view 0 above it.
+        stage.change_view_to(&others, 3);
         stage.run(&others, 3, 102);
         assert_eq!(stage.decided(1).len(), 2);
     });
 }
 
 #[test]
-fn a_commit_above_one_that_is_not_committed_forks() {
+fn committing_a_block_before_its_parent_forks() {
     forks_only_under(PlantedFault::CommitOutOfOrder, |stage| {
-        // Everyone prepares two heights, and hears only that the upper one is prepared.
+        // All prepare heights 101 and 102, but only the prepares for 102 are delivered.
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.deliver(|letter| letter.is_pre_prepare(0, 102));
         stage.deliver(|letter| letter.is_prepare(0, 102));
         stage.deliver(|letter| letter.is_commit(0, 102) && letter.to == 0);
         stage.lose(|_| true);
-        // Nobody can report the lower one: the next view does without both.
-        stage.ask_for(&[1, 2, 3], 2);
+        // No member has a prepared certificate for height 101, so the next view drops both blocks.
+        stage.change_view_to(&[1, 2, 3], 2);
         stage.run(&[1, 2, 3], 2, 101);
         assert!(!stage.decided(1).is_empty(), "the block of view 2 is decided");
     });
 }
 
-/// Two blocks were prepared at height 101 in view 0: one is decided by 0 and committed by 1, the other committed by 2. The
-/// next view can't do right by both.
+/// Decides height 101 in view 2, without member 0. Under a mutant, view 0 has prepared two blocks there: member 1
+/// committed the block that member 0 decided, and member 2 committed the other. The new view can keep only one.
 fn next_view_takes_one_of_two(stage: &mut Stage) {
     stage.lose(|_| true);
-    stage.ask_for(&[1, 2, 3], 2);
+    stage.change_view_to(&[1, 2, 3], 2);
     stage.deliver(Letter::is_fetch);
     stage.run(&[1, 2, 3], 2, 101);
     assert!(!stage.decided(1).is_empty(), "a block of view 2 is decided");
 }
 
-/// 0 and 1 prepare and commit the block of 3, and 0 decides it with a commit that 3 gives nobody else.
+/// Members 0 and 1 prepare and commit member 3's block. Member 3 sends its commit only to member 0, which decides.
 fn zero_decides(stage: &mut Stage) {
     let proposed = proposed_by(stage, 3);
     stage.deliver(|letter| letter.is_pre_prepare(0, 101) && letter.to < 2);
     stage.deliver(|letter| letter.is_prepare(0, 101) && letter.is_among(&[0, 1]));
-    commit_falsely(stage, 0, &proposed);
+    forge_commit(stage, 0, &proposed);
     stage.deliver(|letter| letter.is_commit(0, 101) && letter.is_among(&[0, 1]) && letter.to == 0);
     assert_eq!(stage.decided(0).len(), 1);
     stage.lose(|_| true);
@@ -119,10 +119,10 @@ fn zero_decides(stage: &mut Stage) {
 fn a_prepare_forgotten_in_a_crash_forks() {
     forks_only_under(PlantedFault::PrepareWithoutRecord, |stage| {
         zero_decides(stage);
-        // 1 crashes. If it forgot its prepare, it and 2 prepare another block of the same view.
+        // Member 1 crashes. If it forgets its prepare, members 1 and 2 prepare a second block in the same view.
         stage.restart(1);
         stage.lose(|_| true);
-        say_another_block(stage, &[1, 2]);
+        propose_conflicting_block(stage, &[1, 2]);
         stage.deliver(|letter| letter.is_prepare(0, 101) && letter.to == 2);
         next_view_takes_one_of_two(stage);
     });
@@ -132,7 +132,7 @@ fn a_prepare_forgotten_in_a_crash_forks() {
 fn a_second_prepare_at_a_height_forks() {
     forks_only_under(PlantedFault::PrepareTwice, |stage| {
         zero_decides(stage);
-        say_another_block(stage, &[1, 2]);
+        propose_conflicting_block(stage, &[1, 2]);
         stage.deliver(|letter| letter.is_prepare(0, 101) && letter.to == 2);
         next_view_takes_one_of_two(stage);
     });
@@ -146,31 +146,31 @@ fn a_view_change_that_forgets_what_was_committed_forks() {
         stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
         assert_eq!(stage.decided(0).len(), 1);
         stage.lose(|_| true);
-        stage.ask_for(&[1, 2, 3], 2);
+        stage.change_view_to(&[1, 2, 3], 2);
         stage.run(&[1, 2, 3], 2, 101);
         assert!(!stage.decided(1).is_empty(), "a block of view 2 is decided");
     });
 }
 
 #[test]
-fn a_block_prepared_on_another_than_the_accepted_one_forks() {
+fn preparing_a_block_on_an_unaccepted_parent_forks() {
     forks_only_under(PlantedFault::PrepareWithoutParent, |stage| {
-        // Everyone has the block of view 0, and nothing comes of it.
+        // All receive the proposal of view 0, but their prepares are lost.
         let abandoned = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.lose(|_| true);
-        // 0 leads view 1: it proposes a new block, which everyone commits, and lies above it: its next block stands on the
-        // abandoned one.
+        // Member 0 leads view 1 and proposes a new block, which all commit. It then forges a proposal for the next
+        // height that extends the abandoned block instead.
         assert_eq!(leader(1, 101), 0);
-        stage.ask_for(&[0, 1, 2, 3], 1);
+        stage.change_view_to(&[0, 1, 2, 3], 1);
         stage.deliver(|letter| letter.is_pre_prepare(1, 101));
         stage.deliver(|letter| letter.is_prepare(1, 101));
         let setup = stage.setup(0).clone();
         let lie = block(&setup, 0, &abandoned.header, base().time_ms + 99);
         let lie = PrePrepare::sign(&setup.instance, &setup.key, 1, lie);
-        (1..4).for_each(|place| stage.say(0, place, Message::PrePrepare(lie.clone())));
+        (1..4).for_each(|member| stage.inject(0, member, Message::PrePrepare(lie.clone())));
         stage.deliver(|letter| letter.is_prepare(1, 102) && letter.is_among(&[1, 2, 3]));
-        // 1 hears the commits of the lower block, 2 first those of the upper one.
+        // Member 1 receives the commits for height 101, and member 2 only those for height 102.
         stage.deliver(|letter| letter.is_commit(1, 101) && letter.to == 1);
         stage.deliver(|letter| letter.is_commit(1, 102) && letter.to == 2);
         assert!(!stage.decided(1).is_empty());
@@ -178,26 +178,26 @@ fn a_block_prepared_on_another_than_the_accepted_one_forks() {
 }
 
 #[test]
-fn a_view_that_forgets_in_a_crash_what_it_started_from_forks() {
+fn forgetting_a_views_starting_block_in_a_crash_forks() {
     forks_only_under(PlantedFault::StartForgotten, |stage| {
-        // Everyone commits the block of view 0; only 0 hears that, and decides it.
+        // All commit the block of view 0. Only member 0 receives the commits, and decides.
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.deliver(|letter| letter.is_prepare(0, 101));
         stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
         stage.lose(|_| true);
-        // So view 2 starts from it, and has nothing to propose again at its height.
-        stage.ask_for(&[0, 1, 2, 3], 2);
+        // View 2 therefore starts from that block, and does not re-propose it.
+        stage.change_view_to(&[0, 1, 2, 3], 2);
         stage.lose(|_| true);
-        // The others crash before their ledgers have the block: they are in view 2, one block below its start.
+        // The others crash before their ledgers store the block, and restart in view 2, one block below its start.
         let others = [1, 2, 3];
-        others.iter().for_each(|place| stage.restart(*place));
+        others.iter().for_each(|member| stage.restart(*member));
         stage.run(&others, 2, 101);
         assert_eq!(stage.decided(0).len(), 1);
         assert!(!stage.decided(2).is_empty(), "a block is decided at that height again");
     });
 }
 
-/// Everyone prepares and commits the block of 3 at height 101 in view 0; only 1 hears the commits, and decides it.
+/// All prepare and commit member 3's block at height 101 in view 0. Only member 1 receives the commits, and decides.
 fn one_decides(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
     stage.deliver(|letter| letter.is_prepare(0, 101));
@@ -206,13 +206,13 @@ fn one_decides(stage: &mut Stage) {
     stage.lose(|_| true);
 }
 
-/// What 2 and 3 report when they ask for view 5, and what 0, the liar that makes it, claims.
+/// The view changes to view 5: honest reports from members 2 and 3, and a report of `lie` from its leader, member 0.
 fn reports(stage: &mut Stage, lie: Vec<PreparedCertificate>) -> BTreeMap<ValidatorIndex, ViewChange> {
     assert_eq!(leader(5, 101), 0);
     let asking = [0, 2, 3];
     for _ in 0..8 {
-        let behind = asking.into_iter().filter(|place| stage.view(*place) < 5).collect::<Vec<_>>();
-        behind.into_iter().for_each(|place| stage.change_view(place));
+        let behind = asking.into_iter().filter(|member| stage.view(*member) < 5).collect::<Vec<_>>();
+        behind.into_iter().for_each(|member| stage.change_view(member));
         stage.deliver(|letter| matches!(letter.message, Message::ViewChange(_)) && letter.is_among(&asking));
     }
     let setup = stage.setup(0).clone();
@@ -232,8 +232,9 @@ fn reports(stage: &mut Stage, lie: Vec<PreparedCertificate>) -> BTreeMap<Validat
     reports
 }
 
-/// 0 makes view 5 of these reports, changes it, and proposes `another` block in it. If 2 and 3 believe that, it is decided.
-fn zero_makes_view(
+/// Member 0 builds view 5 from `reports`, tampers with it through `change`, and proposes `another` (or a new block). If
+/// members 2 and 3 accept the `NewView`, they decide that block.
+fn forge_new_view(
     stage: &mut Stage,
     reports: &BTreeMap<ValidatorIndex, ViewChange>,
     change: impl Fn(&mut NewView),
@@ -247,41 +248,45 @@ fn zero_makes_view(
     let bytes = Kind::NewView.signing_bytes(&setup.instance, &(*view, grounds));
     new_view.signature = setup.key.sign_bytes(&bytes);
     let message = Message::NewView(new_view);
-    let believed = [2, 3].map(|place| stage.verify(0, place, message.clone()));
-    for (place, verified) in [2, 3].into_iter().zip(believed) {
-        verified.into_iter().for_each(|verified| stage.give(place, Input::Message(verified)));
+    let results = [2, 3].map(|member| stage.verify(0, member, message.clone()));
+    for (member, verified) in [2, 3].into_iter().zip(results) {
+        verified.into_iter().for_each(|verified| stage.feed(member, Input::Message(verified)));
     }
     let block = another.unwrap_or_else(|| block(&setup, 0, &base(), base().time_ms + 9));
     let point = Point { height: 101, id: block.id() };
-    for place in [2, 3] {
+    for member in [2, 3] {
         let proposal = PrePrepare::sign(&setup.instance, &setup.key, 5, Arc::clone(&block));
         let is_own = block.header.proposer == ValidatorIndex(0);
         let prepare = Vote::sign(&setup.instance, &setup.key, Kind::Prepare, 5, point);
         let blocks = Message::Blocks(Blocks(vec![Arc::clone(&block)]));
-        stage.say(0, place, blocks);
-        stage.say(0, place, if is_own { Message::PrePrepare(proposal) } else { said(prepare) });
+        stage.inject(0, member, blocks);
+        stage.inject(
+            0,
+            member,
+            if is_own { Message::PrePrepare(proposal) } else { reproposal_prepare(prepare) },
+        );
     }
     stage.run(&[2, 3], 5, 101);
     let commit = Vote::sign(&setup.instance, &setup.key, Kind::Commit, 5, point);
-    [2, 3].iter().for_each(|place| stage.say(0, *place, Message::Commit(commit.clone())));
+    [2, 3].iter().for_each(|member| stage.inject(0, *member, Message::Commit(commit.clone())));
 }
 
-/// A prepare for a block that the view did not propose itself.
-fn said(vote: Vote) -> Message {
+/// A prepare for a re-proposed block, which carries no leader's signature.
+fn reproposal_prepare(vote: Vote) -> Message {
     Message::Prepare(Prepare { vote, leader: None })
 }
 
 #[test]
-fn a_new_view_that_leaves_out_what_its_members_claim_forks() {
+fn a_new_view_that_omits_reported_certificates_forks() {
     forks_only_under(PlantedFault::ClaimsUnproven, |stage| {
         one_decides(stage);
         let reports = reports(stage, Vec::new());
-        zero_makes_view(stage, &reports, |new_view| new_view.prepared.clear(), None);
+        forge_new_view(stage, &reports, |new_view| new_view.prepared.clear(), None);
     });
 }
 
 #[test]
-fn a_new_view_of_one_member_said_thrice_forks() {
+fn a_new_view_that_counts_one_member_three_times_forks() {
     forks_only_under(PlantedFault::SignatoryRepeated, |stage| {
         one_decides(stage);
         let reports = reports(stage, Vec::new());
@@ -289,26 +294,26 @@ fn a_new_view_of_one_member_said_thrice_forks() {
             new_view.signatories = vec![new_view.signatories[0].clone(); 3];
             new_view.prepared.clear();
         };
-        zero_makes_view(stage, &reports, thrice, None);
+        forge_new_view(stage, &reports, thrice, None);
     });
 }
 
 #[test]
-fn a_new_view_that_rests_on_a_certificate_nobody_signed_forks() {
+fn a_new_view_with_an_unsigned_certificate_forks() {
     forks_only_under(PlantedFault::ProofsUnchecked, |stage| {
         one_decides(stage);
         let another = block(stage.setup(0), 0, &base(), base().time_ms + 9);
         let header = another.header.clone();
         let forged = PreparedCertificate { view: 4, header, signatures: QuorumSignatures::default() };
         let reports = reports(stage, vec![forged]);
-        zero_makes_view(stage, &reports, |_| (), Some(another));
+        forge_new_view(stage, &reports, |_| (), Some(another));
     });
 }
 
 #[test]
 fn a_certificate_that_claims_a_later_view_forks() {
     forks_only_under(PlantedFault::ViewUnbound, |stage| {
-        // The block of view 0 is prepared, and only 0 has all prepares: nobody else can report it.
+        // Only the Byzantine member 0 collects the prepares of view 0, so no other member can report the block.
         let first = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         let prepares = stage.pool.iter().filter_map(|letter| match &letter.message {
@@ -319,8 +324,8 @@ fn a_certificate_that_claims_a_later_view_forks() {
         });
         let signatures = QuorumSignatures::collect(prepares.collect::<BTreeMap<_, _>>());
         stage.lose(|_| true);
-        // View 2 starts anew. Its block is committed by all, and decided by 1.
-        stage.ask_for(&[1, 2, 3], 2);
+        // View 2 proposes a new block. Members 1 to 3 commit it, and member 1 decides it.
+        stage.change_view_to(&[1, 2, 3], 2);
         stage.deliver(|letter| letter.is_pre_prepare(2, 101) && letter.is_among(&[1, 2, 3]));
         stage.deliver(|letter| letter.is_prepare(2, 101) && letter.is_among(&[1, 2, 3]));
         stage.deliver(|letter| letter.is_commit(2, 101) && letter.to == 1 && letter.from != 0);
@@ -328,6 +333,6 @@ fn a_certificate_that_claims_a_later_view_forks() {
         stage.lose(|_| true);
         let inflated = PreparedCertificate { view: 4, header: first.header.clone(), signatures };
         let reports = reports(stage, vec![inflated]);
-        zero_makes_view(stage, &reports, |_| (), Some(first));
+        forge_new_view(stage, &reports, |_| (), Some(first));
     });
 }

@@ -1,6 +1,6 @@
-//! One of four members says anything that verifies: two blocks at a height, prepares and commits for every block it has
-//! seen, view changes that leave out what they please, new views from any quorum of view changes. Messages arrive in any
-//! order or never, the others crash. They never fork.
+//! Byzantine fuzzing of PBFT. One of four members sends random messages that pass verification: conflicting proposals,
+//! votes for any known block, view changes with omissions, and new views from any quorum of view changes. Messages are
+//! reordered and lost, and honest members crash. The chain must never fork.
 
 use crate::common::pbft::{Stage, block, leader};
 use crate::common::{Choices, base};
@@ -18,7 +18,7 @@ const QUORUM: usize = 3;
 
 type Signatures = BTreeMap<ValidatorIndex, Signature>;
 
-/// What the liar has seen, and builds its lies from.
+/// The Byzantine member, with the blocks, votes and view changes from which it forges messages.
 struct Liar {
     setup: Setup,
     headers: BTreeMap<BlockId, Header>,
@@ -38,7 +38,7 @@ impl Liar {
         }
     }
 
-    fn sees(&mut self, from: usize, message: &Message) {
+    fn observe(&mut self, from: usize, message: &Message) {
         let from = ValidatorIndex(u16::try_from(from).unwrap());
         let (votes, vote) = match message {
             Message::PrePrepare(proposal) => {
@@ -65,7 +65,7 @@ impl Liar {
         self.headers.values().nth(choices.place(self.headers.len().max(1)))
     }
 
-    /// A quorum's signatures, with the liar's own, if the others gave theirs.
+    /// Adds the Byzantine member's signature to `seen`, and returns the signatures if they form a quorum.
     fn quorum(&self, kind: Kind, view: View, block: Point, seen: &Signatures) -> Option<QuorumSignatures> {
         let own = (self.setup.me, self.vote(kind, view, block).signature);
         let signatures = QuorumSignatures::collect([own].into_iter().chain(seen.clone()));
@@ -84,15 +84,15 @@ impl Liar {
         known.swap_remove(last)
     }
 
-    /// Any of what was prepared, one block a height, or nothing at some.
+    /// A random subset of the available prepared certificates, with at most one per height.
     fn any_prepared(&self, below: View, above: Height, choices: &mut Choices) -> Vec<PreparedCertificate> {
         let mut by_height: BTreeMap<Height, PreparedCertificate> = BTreeMap::new();
-        let (silence, last) = (2 + choices.below(4), choices.once_in(2));
+        let (omit_once_in, last) = (2 + choices.below(4), choices.once_in(2));
         for ((view, block), seen) in &self.prepares {
             let header = self.headers.get(&block.id).filter(|_| *view < below && block.height > above);
             let signatures = self.quorum(Kind::Prepare, *view, *block, seen);
             if let (Some(header), Some(signatures)) = (header, signatures)
-                && !choices.once_in(silence)
+                && !choices.once_in(omit_once_in)
                 && (last || !by_height.contains_key(&block.height))
             {
                 let (view, header) = (*view, header.clone());
@@ -145,17 +145,17 @@ impl Liar {
     }
 }
 
-/// What came of a run.
+/// The result of one random run.
 #[derive(Default)]
-struct Ending {
+struct Outcome {
     forked: bool,
     blocks: usize,
     views: View,
-    /// Lies that verified, by kind: proposals, prepares, commits, view changes, new views.
+    /// Counts of forged messages that passed verification: proposals, prepares, commits, view changes, new views.
     lies: [usize; 5],
 }
 
-impl Ending {
+impl Outcome {
     fn count(&mut self, lie: &Message) {
         let kind = match lie {
             Message::PrePrepare(_) => 0,
@@ -168,61 +168,62 @@ impl Ending {
     }
 }
 
-/// A run of `events` things in an order drawn from `seed`.
-fn run(seed: u64, fault: Option<PlantedFault>, events: usize) -> Ending {
+/// Runs `events` random steps from `seed`.
+fn run(seed: u64, fault: Option<PlantedFault>, events: usize) -> Outcome {
     let mut choices = Choices(seed);
-    let (mut stage, mut ending) = (Stage::of_four_with(fault), Ending::default());
+    let (mut stage, mut outcome) = (Stage::of_four_with(fault), Outcome::default());
     let mut liar = Liar::new(stage.setup(LIAR));
-    // Some runs are orderly, some are not: how often a view is given up, a member crashes, the liar speaks and keeps quiet.
-    let (patience, health) = (10 + choices.below(90), 20 + choices.below(400));
-    let (honesty, candour, loss) = (1 + choices.below(8), 1 + choices.below(4), 5 + choices.below(40));
+    // The rates of timeouts, crashes, and forged, withheld and lost messages vary between runs.
+    let (timeout_once_in, crash_once_in) = (10 + choices.below(90), 20 + choices.below(400));
+    let (lie_once_in, honest_once_in, loss_once_in) =
+        (1 + choices.below(8), 1 + choices.below(4), 5 + choices.below(40));
     for _ in 0..events {
-        let place = choices.place(LIAR);
-        if choices.once_in(honesty) {
-            let lie = liar.lie(stage.view(place), &mut choices);
-            if let Some(verified) = lie.and_then(|lie| stage.verify(LIAR, place, lie).ok()) {
-                ending.count(verified.message());
-                liar.sees(LIAR, verified.message());
-                stage.give(place, Input::Message(verified));
+        let member = choices.place(LIAR);
+        if choices.once_in(lie_once_in) {
+            let lie = liar.lie(stage.view(member), &mut choices);
+            if let Some(verified) = lie.and_then(|lie| stage.verify(LIAR, member, lie).ok()) {
+                outcome.count(verified.message());
+                liar.observe(LIAR, verified.message());
+                stage.feed(member, Input::Message(verified));
             }
         }
-        if choices.once_in(patience) {
-            stage.change_view(place);
-        } else if choices.once_in(health) {
-            stage.restart(place);
+        if choices.once_in(timeout_once_in) {
+            stage.change_view(member);
+        } else if choices.once_in(crash_once_in) {
+            stage.restart(member);
         } else if choices.once_in(40) {
-            stage.say_again(place);
-            stage.give(place, Input::Timeout(Timer::Fetch));
+            stage.resend(member);
+            stage.feed(member, Input::Timeout(Timer::Fetch));
         } else if !stage.pool.is_empty() {
             let at = choices.place(stage.pool.len());
             let letter = stage.pool.remove(at);
-            liar.sees(letter.from, &letter.message);
-            if !choices.once_in(loss) && (letter.from != LIAR || choices.once_in(candour)) {
-                stage.say(letter.from, letter.to, letter.message);
+            liar.observe(letter.from, &letter.message);
+            if !choices.once_in(loss_once_in) && (letter.from != LIAR || choices.once_in(honest_once_in)) {
+                stage.inject(letter.from, letter.to, letter.message);
             }
         }
     }
-    ending.forked = stage.has_forked();
-    ending.blocks = (0..LIAR).map(|place| stage.decided(place).len()).max().unwrap();
-    ending.views = (0..LIAR).map(|place| stage.view(place)).max().unwrap();
-    ending
+    outcome.forked = stage.has_forked();
+    outcome.blocks = (0..LIAR).map(|member| stage.decided(member).len()).max().unwrap();
+    outcome.views = (0..LIAR).map(|member| stage.view(member)).max().unwrap();
+    outcome
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_liar_forks_nobody(seed: u64) {
+    fn one_byzantine_member_cannot_fork_the_chain(seed: u64) {
         prop_assert!(!run(seed, None, 1_000).forked);
     }
 }
 
 #[test]
-fn the_runs_are_worth_running() {
-    let endings: Vec<Ending> = (0..40).map(|seed| run(seed, None, 1_000)).collect();
-    let blocks: usize = endings.iter().map(|ending| ending.blocks).sum();
-    let views: View = endings.iter().map(|ending| ending.views).sum();
-    let lies = (0..5).map(|kind| endings.iter().map(|ending| ending.lies[kind]).sum::<usize>());
+fn random_runs_make_progress() {
+    let outcomes: Vec<Outcome> = (0..40).map(|seed| run(seed, None, 1_000)).collect();
+    let blocks: usize = outcomes.iter().map(|outcome| outcome.blocks).sum();
+    let views: View = outcomes.iter().map(|outcome| outcome.views).sum();
+    let lies = (0..5).map(|kind| outcomes.iter().map(|outcome| outcome.lies[kind]).sum::<usize>());
     let lies: Vec<usize> = lies.collect();
     assert!(blocks > 80, "only {blocks} blocks were decided in 40 runs");
     assert!(views > 80, "only {views} views were given up in 40 runs");
@@ -231,7 +232,7 @@ fn the_runs_are_worth_running() {
 }
 
 #[test]
-fn random_runs_find_the_faults_that_need_little_luck() {
+fn random_runs_find_the_easily_triggered_mutants() {
     let found = |fault, events| (0..1_500).any(|seed| run(seed, Some(fault), events).forked);
     for fault in [PlantedFault::CommitOutOfOrder, PlantedFault::PrepareTwice, PlantedFault::ViewChangeForgets]
     {

@@ -1,4 +1,4 @@
-//! What PBFT members refuse before it reaches any state: messages that prove less than they claim.
+//! PBFT's message verification: a message that does not prove its claims is rejected before it can affect any state.
 
 use crate::common::pbft::{Stage, block, leader};
 use crate::common::stage::Letter;
@@ -17,8 +17,8 @@ use witan_types::{Block, Header, QuorumSignatures, Scheme, Signature, ValidatorI
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 
-fn index(place: usize) -> ValidatorIndex {
-    ValidatorIndex(u16::try_from(place).unwrap())
+fn index(member: usize) -> ValidatorIndex {
+    ValidatorIndex(u16::try_from(member).unwrap())
 }
 
 /// Signatures of the first `count` members.
@@ -26,7 +26,7 @@ fn signed(count: usize, kind: Kind, view: View, header: &Header) -> QuorumSignat
     let point = Point { height: header.height, id: header.id() };
     let bytes = kind.signing_bytes(&instance(), &(view, point));
     QuorumSignatures::collect(
-        (0..count).map(|place| (index(place), key(place, Scheme::StandIn).sign_bytes(&bytes))),
+        (0..count).map(|member| (index(member), key(member, Scheme::StandIn).sign_bytes(&bytes))),
     )
 }
 
@@ -55,12 +55,12 @@ fn chain(stage: &Stage) -> [Arc<Block>; 3] {
 }
 
 fn change(
-    place: usize,
+    member: usize,
     view: View,
     decided: FinalCertificate,
     prepared: Vec<PreparedCertificate>,
 ) -> ViewChange {
-    ViewChange::sign(&instance(), &key(place, Scheme::StandIn), view, decided, prepared)
+    ViewChange::sign(&instance(), &key(member, Scheme::StandIn), view, decided, prepared)
 }
 
 fn refusal(stage: &Stage, from: usize, message: Message) -> Option<Rejected> {
@@ -71,52 +71,56 @@ fn refusal(stage: &Stage, from: usize, message: Message) -> Option<Rejected> {
 fn a_view_change_whose_claims_contradict_each_other_is_refused() {
     let stage = Stage::of_four();
     let [first, second, third] = chain(&stage);
-    let judged = |change: ViewChange| refusal(&stage, 2, Message::ViewChange(change));
+    let rejection = |change: ViewChange| refusal(&stage, 2, Message::ViewChange(change));
     let (one, two) = (prepared(0, &first), prepared(0, &second));
-    assert_eq!(judged(change(2, 1, of_base(), vec![one.clone(), two.clone()])), None);
+    assert_eq!(rejection(change(2, 1, of_base(), vec![one.clone(), two.clone()])), None);
     let do_not_ascend = Some(Rejected::Inconsistent("claims that are not in ascending order"));
-    assert_eq!(judged(change(2, 1, of_base(), vec![two.clone(), one.clone()])), do_not_ascend);
+    assert_eq!(rejection(change(2, 1, of_base(), vec![two.clone(), one.clone()])), do_not_ascend);
     assert_eq!(
-        judged(change(2, 1, of_base(), vec![one.clone(), one.clone()])),
+        rejection(change(2, 1, of_base(), vec![one.clone(), one.clone()])),
         do_not_ascend,
         "two of one height"
     );
-    assert_eq!(judged(change(2, 1, decided(0, &third), vec![two])), do_not_ascend, "below what is decided");
+    assert_eq!(
+        rejection(change(2, 1, decided(0, &third), vec![two])),
+        do_not_ascend,
+        "below what is decided"
+    );
     let later = Some(Rejected::Inconsistent("a prepared block of a later view"));
-    assert_eq!(judged(change(2, 1, of_base(), vec![prepared(1, &first)])), later);
+    assert_eq!(rejection(change(2, 1, of_base(), vec![prepared(1, &first)])), later);
     let none = Some(Rejected::Inconsistent("a view change to view 0"));
-    assert_eq!(judged(change(2, 0, of_base(), Vec::new())), none);
+    assert_eq!(rejection(change(2, 0, of_base(), Vec::new())), none);
 }
 
 #[test]
 fn a_view_change_without_the_proof_of_what_it_claims_is_refused() {
     let stage = Stage::of_four();
     let [first, second, _] = chain(&stage);
-    let judged = |change: ViewChange| refusal(&stage, 2, Message::ViewChange(change));
+    let rejection = |change: ViewChange| refusal(&stage, 2, Message::ViewChange(change));
     let few = signed(2, Kind::Prepare, 0, &first.header);
     let header = first.header.clone();
     let weak = PreparedCertificate { view: 0, header: header.clone(), signatures: few };
     let bad = Some(Rejected::BadSignature("a prepared certificate"));
-    assert_eq!(judged(change(2, 1, of_base(), vec![weak])), bad, "no quorum");
+    assert_eq!(rejection(change(2, 1, of_base(), vec![weak])), bad, "no quorum");
     let other = PreparedCertificate { header: second.header.clone(), ..prepared(0, &first) };
-    assert_eq!(judged(change(2, 1, of_base(), vec![other])), bad, "another block's");
+    assert_eq!(rejection(change(2, 1, of_base(), vec![other])), bad, "another block's");
     let commits = PreparedCertificate {
         view: 0,
         header: header.clone(),
         signatures: signed(3, Kind::Commit, 0, &header),
     };
-    assert_eq!(judged(change(2, 1, of_base(), vec![commits])), bad, "commits are no prepares");
+    assert_eq!(rejection(change(2, 1, of_base(), vec![commits])), bad, "commits are no prepares");
     let prepares = Finality::Commits(0, signed(3, Kind::Prepare, 0, &header));
     let unproven = FinalCertificate { header, finality: prepares };
     assert_eq!(
-        judged(change(2, 1, unproven, Vec::new())),
+        rejection(change(2, 1, unproven, Vec::new())),
         Some(Rejected::BadSignature("a commit certificate"))
     );
     let anothers = change(1, 1, of_base(), Vec::new());
-    assert_eq!(judged(anothers), Some(Rejected::BadSignature("the sender's signature")));
+    assert_eq!(rejection(anothers), Some(Rejected::BadSignature("the sender's signature")));
 }
 
-/// View 1 as it should be: 0 has decided the first block, 1 and 2 have prepared the ones above.
+/// A valid `NewView` for view 1. Member 0 has decided the first block, and members 1 and 2 have prepared later blocks.
 fn new_view(stage: &Stage) -> NewView {
     let [first, second, third] = chain(stage);
     let changes = BTreeMap::from([
@@ -128,58 +132,62 @@ fn new_view(stage: &Stage) -> NewView {
     NewView::sign(&instance(), &key(maker, Scheme::StandIn), 1, &changes).unwrap()
 }
 
-/// The new view, signed again by a member after somebody changed it.
-fn signed_again(new_view: NewView, place: usize) -> Message {
+/// Re-signs a modified `NewView` with the key of `member`.
+fn signed_again(new_view: NewView, member: usize) -> Message {
     let NewView { view, signatories, decided, prepared, .. } = &new_view;
     let grounds = sha256(&[b"witan pbft grounds", &encode(signatories), &encode(decided), &encode(prepared)]);
     let bytes = Kind::NewView.signing_bytes(&instance(), &(*view, grounds));
-    Message::NewView(NewView { signature: key(place, Scheme::StandIn).sign_bytes(&bytes), ..new_view })
+    Message::NewView(NewView { signature: key(member, Scheme::StandIn).sign_bytes(&bytes), ..new_view })
 }
 
 #[test]
-fn a_new_view_that_rests_on_less_than_it_must_is_refused() {
+fn a_new_view_with_insufficient_proof_is_refused() {
     let stage = Stage::of_four();
     let (genuine, maker) = (new_view(&stage), leader(1, 102));
-    let judged = |by: usize, changed: &dyn Fn(&mut NewView)| {
+    let rejection = |by: usize, changed: &dyn Fn(&mut NewView)| {
         let mut new_view = genuine.clone();
         changed(&mut new_view);
         refusal(&stage, 3, signed_again(new_view, by))
     };
-    assert_eq!(judged(maker, &|_| ()), None, "whoever passes it on");
+    assert_eq!(rejection(maker, &|_| ()), None, "whoever passes it on");
     let no_quorum = Some(Rejected::Inconsistent("a new view without a quorum"));
-    assert_eq!(judged(maker, &|it| drop(it.signatories.pop())), no_quorum);
+    assert_eq!(rejection(maker, &|it| drop(it.signatories.pop())), no_quorum);
     let twice = |it: &mut NewView| it.signatories[1] = it.signatories[0].clone();
-    assert_eq!(judged(maker, &twice), no_quorum, "one member counts once");
+    assert_eq!(rejection(maker, &twice), no_quorum, "one member counts once");
     let unproven = Some(Rejected::Inconsistent("a claim without proof"));
-    assert_eq!(judged(maker, &|it| drop(it.prepared.pop())), unproven);
+    assert_eq!(rejection(maker, &|it| drop(it.prepared.pop())), unproven);
     let [first, ..] = chain(&stage);
     let elsewhere = Some(Rejected::Inconsistent("a new view with the wrong starting block"));
-    assert_eq!(judged(maker, &|it| it.decided = of_base()), elsewhere, "below the highest");
+    assert_eq!(rejection(maker, &|it| it.decided = of_base()), elsewhere, "below the highest");
     let third = chain(&stage)[2].clone();
-    assert_eq!(judged(maker, &|it| it.decided = decided(0, &third)), elsewhere, "above what anyone claims");
+    assert_eq!(
+        rejection(maker, &|it| it.decided = decided(0, &third)),
+        elsewhere,
+        "above what anyone claims"
+    );
     let sender = Some(Rejected::BadSignature("the sender's signature"));
-    let other = ALL.into_iter().find(|place| *place != maker).unwrap();
-    assert_eq!(judged(other, &|_| ()), sender, "another made it");
+    let other = ALL.into_iter().find(|member| *member != maker).unwrap();
+    assert_eq!(rejection(other, &|_| ()), sender, "another made it");
     let hides = |it: &mut NewView| it.signatories[2].claims.prepared.clear();
-    assert_eq!(judged(maker, &hides), sender, "a claim that its author never made");
+    assert_eq!(rejection(maker, &hides), sender, "a claim that its author never made");
     let view = |it: &mut NewView| it.view = 2;
-    assert!(judged(leader(2, 102), &view).is_some(), "another view");
+    assert!(rejection(leader(2, 102), &view).is_some(), "another view");
     let weak = |it: &mut NewView| {
         it.decided.finality = Finality::Commits(0, signed(2, Kind::Commit, 0, &first.header));
     };
-    assert_eq!(judged(maker, &weak), Some(Rejected::BadSignature("a commit certificate")));
+    assert_eq!(rejection(maker, &weak), Some(Rejected::BadSignature("a commit certificate")));
     let weak = |it: &mut NewView| {
         it.prepared[0].signatures = signed(2, Kind::Prepare, 0, &it.prepared[0].header.clone())
     };
-    assert_eq!(judged(maker, &weak), Some(Rejected::BadSignature("a prepared certificate")));
+    assert_eq!(rejection(maker, &weak), Some(Rejected::BadSignature("a prepared certificate")));
 }
 
 #[test]
-fn a_new_view_proves_a_block_as_it_was_last_prepared_and_no_claim_goes_beyond_that() {
+fn a_new_view_must_prove_the_highest_claimed_view_of_each_block() {
     let stage = Stage::of_four();
     let [first, second, _] = chain(&stage);
     let both = |view: View| vec![prepared(view, &first), prepared(view, &second)];
-    let changes = [0, 1, 2].map(|place| (index(place), change(place, 3, of_base(), both(place as View))));
+    let changes = [0, 1, 2].map(|member| (index(member), change(member, 3, of_base(), both(member as View))));
     let maker = leader(3, 101);
     let made = NewView::sign(&instance(), &key(maker, Scheme::StandIn), 3, &BTreeMap::from(changes)).unwrap();
     assert_eq!(made.prepared, both(2));
@@ -189,38 +197,41 @@ fn a_new_view_proves_a_block_as_it_was_last_prepared_and_no_claim_goes_beyond_th
 }
 
 #[test]
-fn a_proposal_by_another_than_its_leader_or_of_another_block_is_refused() {
+fn a_proposal_from_a_non_leader_or_with_a_mismatched_block_is_refused() {
     let stage = Stage::of_four();
     let [first, second, _] = chain(&stage);
-    let sign = |place: usize, view: View, block: &Arc<Block>| {
-        PrePrepare::sign(&instance(), &key(place, Scheme::StandIn), view, Arc::clone(block))
+    let sign = |member: usize, view: View, block: &Arc<Block>| {
+        PrePrepare::sign(&instance(), &key(member, Scheme::StandIn), view, Arc::clone(block))
     };
-    let judged = |from: usize, proposal: PrePrepare| refusal(&stage, from, Message::PrePrepare(proposal));
-    assert_eq!(judged(3, sign(3, 0, &first)), None);
+    let rejection = |from: usize, proposal: PrePrepare| refusal(&stage, from, Message::PrePrepare(proposal));
+    assert_eq!(rejection(3, sign(3, 0, &first)), None);
     let not_leader =
         Some(Rejected::Inconsistent("a block from a member that is not the leader for its height"));
-    assert_eq!(judged(1, sign(1, 0, &first)), not_leader);
-    assert_eq!(judged(3, sign(3, 1, &first)), not_leader, "not in that view");
+    assert_eq!(rejection(1, sign(1, 0, &first)), not_leader);
+    assert_eq!(rejection(3, sign(3, 1, &first)), not_leader, "not in that view");
     let other = PrePrepare { block: Arc::clone(&second), ..sign(3, 0, &first) };
-    assert_eq!(judged(3, other), Some(Rejected::Inconsistent("a leader's prepare for a different block")));
+    assert_eq!(rejection(3, other), Some(Rejected::Inconsistent("a leader's prepare for a different block")));
     let mut tagged = first.clone();
     Arc::make_mut(&mut tagged).header.tag = 1;
-    assert_eq!(judged(3, sign(3, 0, &tagged)), Some(Rejected::Inconsistent("a block with a non-zero tag")));
+    assert_eq!(
+        rejection(3, sign(3, 0, &tagged)),
+        Some(Rejected::Inconsistent("a block with a non-zero tag"))
+    );
     let blocks = Message::Blocks(Blocks(vec![first, second]));
     assert_eq!(
         refusal(&stage, 3, blocks),
         Some(Rejected::Inconsistent("the fetched blocks do not form a chain"))
     );
-    let stranger = Message::Hello(Hello { view: 0, decided: 0 });
-    assert_eq!(refusal(&stage, 4, stranger), Some(Rejected::NotAMember(index(4))));
+    let hello = Message::Hello(Hello { view: 0, decided: 0 });
+    assert_eq!(refusal(&stage, 4, hello), Some(Rejected::NotAMember(index(4))));
 }
 
-/// Every kind of signed message that a running group says, with its author.
+/// Sample messages from a running group, each with its sender, covering the three phases, view changes and catch-up.
 fn sample() -> (Stage, Vec<(usize, Message)>) {
     let mut stage = Stage::of_four();
-    let mut said: Vec<(usize, Message)> = Vec::new();
+    let mut sent: Vec<(usize, Message)> = Vec::new();
     let mut keep =
-        |stage: &Stage| said.extend(stage.pool.iter().map(|letter| (letter.from, letter.message.clone())));
+        |stage: &Stage| sent.extend(stage.pool.iter().map(|letter| (letter.from, letter.message.clone())));
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
     keep(&stage);
     stage.deliver(|letter| letter.is_prepare(0, 101));
@@ -228,16 +239,16 @@ fn sample() -> (Stage, Vec<(usize, Message)>) {
     stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
     stage.deliver(|letter| letter.is_pre_prepare(0, 102));
     stage.deliver(|letter| letter.is_prepare(0, 102));
-    ALL.iter().for_each(|place| stage.change_view(*place));
+    ALL.iter().for_each(|member| stage.change_view(*member));
     keep(&stage);
     stage.deliver(|letter| letter.is_view_change(1));
     keep(&stage);
-    stage.say(3, 0, Message::Hello(Hello { view: 0, decided: 0 }));
+    stage.inject(3, 0, Message::Hello(Hello { view: 0, decided: 0 }));
     keep(&stage);
-    said.sort_by_key(|(from, message)| (*from, message.encode()));
-    said.dedup();
-    said.retain(|(_, message)| !matches!(message, Message::Hello(_) | Message::Fetch(_)));
-    (stage, said)
+    sent.sort_by_key(|(from, message)| (*from, message.encode()));
+    sent.dedup();
+    sent.retain(|(_, message)| !matches!(message, Message::Hello(_) | Message::Fetch(_)));
+    (stage, sent)
 }
 
 #[test]
@@ -259,9 +270,9 @@ fn the_sample_has_every_kind_of_signed_message() {
 
 proptest! {
     #[test]
-    fn no_changed_byte_of_a_signed_message_verifies(pick: prop::sample::Index, at: prop::sample::Index, flip in 1_u8..) {
-        let (stage, said) = sample();
-        let (from, message) = pick.get(&said);
+    fn changing_any_byte_of_a_signed_message_invalidates_it(pick: prop::sample::Index, at: prop::sample::Index, flip in 1_u8..) {
+        let (stage, sent) = sample();
+        let (from, message) = pick.get(&sent);
         let mut bytes = message.encode();
         *at.get_mut(&mut bytes) ^= flip;
         if let Ok(changed) = Message::decode(&bytes) {
@@ -271,19 +282,19 @@ proptest! {
     }
 
     #[test]
-    fn what_one_member_signed_does_not_verify_as_anothers(pick: prop::sample::Index, other in 0_usize..6) {
-        let (stage, said) = sample();
+    fn a_signed_message_verifies_only_from_its_author(pick: prop::sample::Index, other in 0_usize..6) {
+        let (stage, sent) = sample();
         let authored = |message: &Message| !matches!(message, Message::NewView(_) | Message::Final(_));
-        let signed: Vec<_> = said.into_iter().filter(|(_, message)| authored(message)).collect();
+        let signed: Vec<_> = sent.into_iter().filter(|(_, message)| authored(message)).collect();
         let (from, message) = pick.get(&signed).clone();
         prop_assert_eq!(stage.verify(other, 2, message).is_ok(), other == from);
     }
 }
 
 #[test]
-fn a_prepare_with_a_false_word_of_the_leader_is_refused() {
-    let (stage, said) = sample();
-    let found = said.into_iter().find_map(|(from, message)| match message {
+fn a_prepare_with_a_forged_leader_signature_is_refused() {
+    let (stage, sent) = sample();
+    let found = sent.into_iter().find_map(|(from, message)| match message {
         Message::Prepare(prepare) if prepare.leader.is_some() => Some((from, prepare)),
         _ => None,
     });
@@ -292,9 +303,10 @@ fn a_prepare_with_a_false_word_of_the_leader_is_refused() {
     assert!(refusal(&stage, from, Message::Prepare(prepare)).is_some());
 }
 
-/// A liar leads some view at each height. Its block for that one must not stand where this view's belongs, whichever comes first.
+/// At every height, a Byzantine member leads some future view. Its proposal for that view must not displace the current
+/// view's proposal, whichever arrives first.
 #[test]
-fn a_proposal_for_a_far_view_keeps_no_other_out() {
+fn a_proposal_for_a_far_view_does_not_displace_the_current_proposal() {
     let far = (1_000..).find(|view| leader(*view, 101) == 2).unwrap();
     for comes_first in [true, false] {
         let mut stage = Stage::of_four();
@@ -303,31 +315,31 @@ fn a_proposal_for_a_far_view_keeps_no_other_out() {
         stage.verdict = None;
         let proposed = |letter: &Letter<Message>| letter.is_pre_prepare(0, 101);
         if comes_first {
-            (0..2).for_each(|place| stage.say(2, place, Message::PrePrepare(lie.clone())));
+            (0..2).for_each(|member| stage.inject(2, member, Message::PrePrepare(lie.clone())));
             stage.deliver(proposed);
         } else {
             stage.deliver(proposed);
-            (0..2).for_each(|place| stage.say(2, place, Message::PrePrepare(lie.clone())));
+            (0..2).for_each(|member| stage.inject(2, member, Message::PrePrepare(lie.clone())));
         }
-        for place in 0..3 {
-            let [asked] = *stage.asked(place) else { panic!("{place} asks its ledger about one block") };
-            stage.give(place, Input::Validated(asked, Verdict::Valid));
+        for member in 0..3 {
+            let [asked] = *stage.asked(member) else { panic!("{member} asks its ledger about one block") };
+            stage.feed(member, Input::Validated(asked, Verdict::Valid));
         }
         stage.verdict = Some(Verdict::Valid);
         stage.run(&ALL, 0, 101);
-        assert!(ALL.iter().all(|place| !stage.decided(*place).is_empty()));
+        assert!(ALL.iter().all(|member| !stage.decided(*member).is_empty()));
     }
 }
 
 #[test]
-fn a_proposal_for_a_far_view_is_no_reason_to_give_this_one_up() {
+fn a_proposal_for_a_far_view_does_not_start_the_view_timer() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
     stage.restart(0);
-    stage.give(0, Input::Pending(false));
+    stage.feed(0, Input::Pending(false));
     let setup = stage.setup(2).clone();
     let far = (1_000..).find(|view| leader(*view, 101) == 2).unwrap();
     let lie = PrePrepare::sign(&setup.instance, &setup.key, far, block(&setup, 2, &base(), 9_000));
-    stage.say(2, 0, Message::PrePrepare(lie));
+    stage.inject(2, 0, Message::PrePrepare(lie));
     assert!(!stage.status(0).timer_running);
 }

@@ -1,4 +1,4 @@
-//! PBFT's limit on the turns of a slow leader, in simulated time: whom it cuts short, and whom it leaves alone.
+//! PBFT's time limit on a leader's turn, in simulated time: it must cut slow leaders short and spare the others.
 
 use crate::common::pbft::{Stage, leader};
 use crate::common::stage::Drafts;
@@ -10,10 +10,10 @@ use witan_types::{Height, Scheme};
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 const SLOW: usize = 1;
-/// A turn of such blocks takes two timeouts.
+/// A normal leader's time per block. At this rate, a turn takes twice `BASE_TIMEOUT`.
 const USUAL: Duration = Duration::from_micros(62_500);
 
-/// Four members with work waiting. A leader's block takes as long as the story says, unless the timers fire first.
+/// Four members with pending work. The test sets how long each block takes, unless the view timer fires first.
 struct Group {
     stage: Stage,
     /// How long each member has led.
@@ -22,10 +22,10 @@ struct Group {
 
 impl Group {
     fn new() -> Group {
-        let mut stage = Stage::told(4, Drafts::WhenTold, None);
-        stage.deeds = None;
+        let mut stage = Stage::recording(4, Drafts::WhenTold, None);
+        stage.steps = None;
         stage.now += BASE_TIMEOUT;
-        ALL.into_iter().for_each(|place| stage.give(place, Input::Pending(true)));
+        ALL.into_iter().for_each(|member| stage.feed(member, Input::Pending(true)));
         Group { stage, led: Default::default() }
     }
 
@@ -46,18 +46,18 @@ impl Group {
         self.stage.timers(0).iter().rfind(|(timer, _)| *timer == running).expect("the timer runs").1
     }
 
-    /// The leader's next block is decided after `delay`, or the view changes.
+    /// Decides the next block after `delay`, or changes the view if the timeout expires first.
     fn step(&mut self, delay: Duration) {
         let (leader, timeout) = (self.leader(), self.timeout());
         self.led[leader] += delay.min(timeout);
         self.stage.now += delay.min(timeout);
         if delay >= timeout {
-            return self.stage.ask_for(&ALL, self.view() + 1);
+            return self.stage.change_view_to(&ALL, self.view() + 1);
         }
         assert!(self.stage.draft(leader));
         self.stage.deliver(|_| true);
         let stable = sealed(&self.stage.decided(0).last().unwrap().header, 4, Scheme::StandIn);
-        ALL.into_iter().for_each(|place| self.stage.give(place, Input::Stable(stable.clone())));
+        ALL.into_iter().for_each(|member| self.stage.feed(member, Input::Stable(stable.clone())));
     }
 
     /// Runs `turns` turns' worth of heights, in which each leader's blocks take `delay(leader)`.
@@ -78,7 +78,7 @@ impl Group {
         }
     }
 
-    /// A group that has measured a slow leader, with `led` reset.
+    /// A group that has already detected `SLOW` as slow, at the start of that member's turn and with `led` reset.
     fn with_slow_leader() -> Group {
         let mut group = Group::new();
         group.run(4, just_in_time);
@@ -144,19 +144,19 @@ fn an_honest_slow_leader_costs_one_view_change_per_rotation_and_none_once_it_rec
     let view = group.view();
     group.run(24, |_| USUAL);
     assert_eq!(group.view(), view);
-    // Its limit is lifted too.
+    // The recovered leader is also no longer under a shortened time limit.
     group.run(4, |leader| if leader == SLOW { USUAL * 2 } else { USUAL });
     assert_eq!(group.view(), view);
 }
 
 #[test]
-fn idle_time_makes_no_leader_slow() {
+fn idle_time_does_not_count_against_a_leader() {
     let mut group = Group::new();
     for _ in 0..12 * TURN_HEIGHTS {
         if group.leader() == SLOW {
-            ALL.into_iter().for_each(|place| group.stage.give(place, Input::Pending(false)));
+            ALL.into_iter().for_each(|member| group.stage.feed(member, Input::Pending(false)));
             group.stage.now += BASE_TIMEOUT * 60;
-            ALL.into_iter().for_each(|place| group.stage.give(place, Input::Pending(true)));
+            ALL.into_iter().for_each(|member| group.stage.feed(member, Input::Pending(true)));
         }
         assert!(group.timeout() >= BASE_TIMEOUT);
         group.step(USUAL);
@@ -164,7 +164,7 @@ fn idle_time_makes_no_leader_slow() {
 }
 
 #[test]
-fn one_member_is_followed_out_of_a_slow_leaders_turn_only_near_its_limit() {
+fn a_single_view_change_is_joined_only_near_a_slow_leaders_time_limit() {
     for (blocks, follows) in [(2, false), (3, true)] {
         let mut group = Group::with_slow_leader();
         let view = group.view();
@@ -178,7 +178,7 @@ fn one_member_is_followed_out_of_a_slow_leaders_turn_only_near_its_limit() {
 #[test]
 fn a_slow_leader_gets_the_full_timeout_after_more_than_f_failed_views() {
     let mut group = Group::with_slow_leader();
-    group.stage.ask_for(&ALL, group.view() + 4);
+    group.stage.change_view_to(&ALL, group.view() + 4);
     assert_eq!(group.leader(), SLOW);
     assert!(group.timeout() >= BASE_TIMEOUT * 5, "{:?}", group.timeout());
 }

@@ -1,4 +1,4 @@
-//! PBFT, told as stories: who says what to whom, and what must come of it. Many are others' bugs.
+//! Directed tests of PBFT, message by message. Many reproduce bugs found in other implementations.
 
 use crate::common::pbft::{Stage, block, leader};
 use crate::common::stage::{Letter, ids, shuffle};
@@ -14,13 +14,13 @@ use witan_types::{BlockId, Hash, Height, Scheme};
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 
-/// View 0 runs as it should among these members until each has decided `count` blocks.
+/// Delivers messages among `members` in order, until each has decided `count` blocks.
 fn run_among(stage: &mut Stage, members: &[usize], count: usize) {
-    let done = |stage: &Stage| members.iter().all(|place| stage.decided(*place).len() >= count);
+    let done = |stage: &Stage| members.iter().all(|member| stage.decided(*member).len() >= count);
     while !done(stage) {
         let at = stage.pool.iter().position(|letter| letter.is_among(members)).expect("something is said");
         let letter = stage.pool.remove(at);
-        stage.say(letter.from, letter.to, letter.message);
+        stage.inject(letter.from, letter.to, letter.message);
     }
 }
 
@@ -28,11 +28,11 @@ fn run_among(stage: &mut Stage, members: &[usize], count: usize) {
 fn run_and_seal(stage: &mut Stage, count: usize) {
     run_among(stage, &ALL, count);
     let header = stage.decided(0)[count - 1].header.clone();
-    ALL.iter().for_each(|place| stage.give(*place, Input::Stable(sealed(&header, 4, Scheme::StandIn))));
+    ALL.iter().for_each(|member| stage.feed(*member, Input::Stable(sealed(&header, 4, Scheme::StandIn))));
 }
 
-/// Everyone prepares and commits the heights up to `height` in view 0, and nobody hears of the commits.
-fn commit_unheard(stage: &mut Stage, height: Height) {
+/// All members prepare and commit up to `height` in view 0, but every commit is lost.
+fn commit_undelivered(stage: &mut Stage, height: Height) {
     for height in 101..=height {
         stage.deliver(|letter| letter.is_pre_prepare(0, height));
         stage.deliver(|letter| letter.is_prepare(0, height));
@@ -40,22 +40,22 @@ fn commit_unheard(stage: &mut Stage, height: Height) {
     stage.lose(|_| true);
 }
 
-fn heights(stage: &Stage, place: usize) -> Vec<Height> {
-    stage.decided(place).iter().map(|block| block.header.height).collect()
+fn heights(stage: &Stage, member: usize) -> Vec<Height> {
+    stage.decided(member).iter().map(|block| block.header.height).collect()
 }
 
-fn says(stage: &Stage, from: usize, matches: impl Fn(&Letter<Message>) -> bool) -> bool {
+fn has_sent(stage: &Stage, from: usize, matches: impl Fn(&Letter<Message>) -> bool) -> bool {
     stage.pool.iter().any(|letter| letter.from == from && matches(letter))
 }
 
-/// A block at 101 that nobody proposed.
-fn stranger(name: u8) -> Point {
+/// A block at height 101 that no member proposed.
+fn unknown_block(name: u8) -> Point {
     Point { height: 101, id: BlockId(Hash([name; 32])) }
 }
 
-/// A vote of a liar.
-fn vote(stage: &Stage, place: usize, kind: Kind, view: View, block: Point) -> Message {
-    let setup = stage.setup(place);
+/// Forges a prepare or commit with the key of `member`.
+fn vote(stage: &Stage, member: usize, kind: Kind, view: View, block: Point) -> Message {
+    let setup = stage.setup(member);
     let vote = Vote::sign(&setup.instance, &setup.key, kind, view, block);
     if kind == Kind::Commit {
         Message::Commit(vote)
@@ -68,11 +68,11 @@ fn vote(stage: &Stage, place: usize, kind: Kind, view: View, block: Point) -> Me
 fn a_block_is_decided_after_three_phases() {
     let mut stage = Stage::of_four();
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
-    assert!(ALL.iter().all(|place| !says(&stage, *place, |letter| letter.is_commit(0, 101))));
+    assert!(ALL.iter().all(|member| !has_sent(&stage, *member, |letter| letter.is_commit(0, 101))));
     stage.deliver(|letter| letter.is_prepare(0, 101));
-    assert!(ALL.iter().all(|place| stage.decided(*place).is_empty()), "a prepared block is not decided");
+    assert!(ALL.iter().all(|member| stage.decided(*member).is_empty()), "a prepared block is not decided");
     stage.deliver(|letter| letter.is_commit(0, 101));
-    assert!(ALL.iter().all(|place| heights(&stage, *place) == [101]));
+    assert!(ALL.iter().all(|member| heights(&stage, *member) == [101]));
 }
 
 #[test]
@@ -80,19 +80,19 @@ fn several_heights_are_under_way_at_once_and_are_decided_in_order() {
     for seed in 0..50 {
         let mut stage = Stage::of_four();
         let (mut choices, mut steps) = (Choices(seed), 0);
-        assert!(says(&stage, 3, |letter| letter.is_pre_prepare(0, 104)), "before any other is decided");
-        while ALL.iter().any(|place| stage.decided(*place).len() < 8) && steps < 10_000 {
+        assert!(has_sent(&stage, 3, |letter| letter.is_pre_prepare(0, 104)), "before any other is decided");
+        while ALL.iter().any(|member| stage.decided(*member).len() < 8) && steps < 10_000 {
             shuffle(&mut stage.pool, &mut choices);
             let letter = stage.pool.pop().expect("something is said");
-            stage.say(letter.from, letter.to, letter.message);
+            stage.inject(letter.from, letter.to, letter.message);
             steps += 1;
             if steps % 50 == 0 {
-                ALL.iter().for_each(|place| stage.say_again(*place));
-                ALL.iter().for_each(|place| stage.give(*place, Input::Timeout(Timer::Fetch)));
+                ALL.iter().for_each(|member| stage.resend(*member));
+                ALL.iter().for_each(|member| stage.feed(*member, Input::Timeout(Timer::Fetch)));
             }
         }
-        for place in ALL {
-            let found = heights(&stage, place);
+        for member in ALL {
+            let found = heights(&stage, member);
             assert!(found.len() >= 8 && found.iter().copied().eq(101..101 + found.len() as u64));
         }
         assert!(!stage.has_forked());
@@ -111,13 +111,13 @@ fn commits_of_a_height_decide_everything_below_it_oldest_first() {
 }
 
 #[test]
-fn a_leader_that_proposes_two_blocks_is_accused_with_proof_and_forks_nobody() {
+fn an_equivocating_leader_is_accused_with_proof_and_causes_no_fork() {
     let mut stage = Stage::of_four();
     let setup = stage.setup(3).clone();
     let another = block(&setup, 3, &base(), 9_000);
     let lie = PrePrepare::sign(&setup.instance, &setup.key, 0, Arc::clone(&another));
-    stage.say(3, 2, Message::PrePrepare(lie));
-    // Whoever was told of the one block sees the leader's signature on the other in a peer's prepare.
+    stage.inject(3, 2, Message::PrePrepare(lie));
+    // Prepares carry the leader's signature, so a peer's prepare for the other block exposes the equivocation.
     stage.run(&ALL, 0, 101);
     let [evidence] = stage.accused(0) else { panic!("one accusation") };
     assert_eq!(evidence.validator, setup.me);
@@ -126,36 +126,36 @@ fn a_leader_that_proposes_two_blocks_is_accused_with_proof_and_forks_nobody() {
     for part in [&evidence.first, &evidence.second] {
         assert!(setup.committee.scheme().verify(&evidence.key, &part.message, &part.signature));
     }
-    stage.give(2, Input::Timeout(Timer::Fetch));
+    stage.feed(2, Input::Timeout(Timer::Fetch));
     stage.deliver(Letter::is_fetch);
-    assert!(ALL.iter().all(|place| heights(&stage, *place) == [101]) && !stage.has_forked());
+    assert!(ALL.iter().all(|member| heights(&stage, *member) == [101]) && !stage.has_forked());
     assert!(stage.decided(2)[0].id() != another.id(), "three of four were told of the first");
 }
 
 #[test]
-fn a_member_that_a_leader_deceived_takes_part_again_once_it_knows_the_truth() {
+fn a_member_sent_a_conflicting_block_votes_again_after_fetching_the_decided_block() {
     let mut stage = Stage::of_four();
     let last = TURN_HEIGHTS * 4 - 1;
     stage.run(&ALL, 0, last - 1);
-    // At the last height of its turn, 3 tells 2 of another block than everyone else.
+    // At the last height of its turn, member 3 sends member 2 a conflicting block.
     stage.lose(|letter| letter.to == 2);
     let setup = stage.setup(3).clone();
     let lie = block(&setup, 3, &stage.decided(2).last().unwrap().header.clone(), 9_000);
-    stage.say(3, 2, Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, lie)));
+    stage.inject(3, 2, Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, lie)));
     stage.deliver(|letter| letter.is_pre_prepare(0, last));
-    // The next leader's block stands on the true one, and reaches 2 before the truth does.
+    // The next leader extends the majority's block, and its proposal reaches member 2 before that parent does.
     assert_eq!(leader(0, last + 1), 0);
     stage.deliver(|letter| letter.is_pre_prepare(0, last + 1));
     stage.deliver(|letter| letter.is_prepare(0, last));
     stage.deliver(|letter| letter.is_commit(0, last));
-    assert!(!says(&stage, 2, |letter| letter.is_prepare(0, last + 1)));
-    stage.give(2, Input::Timeout(Timer::Fetch));
+    assert!(!has_sent(&stage, 2, |letter| letter.is_prepare(0, last + 1)));
+    stage.feed(2, Input::Timeout(Timer::Fetch));
     stage.deliver(Letter::is_fetch);
     assert_eq!(stage.status(2).decided, last);
-    // So the view goes on though 3 falls silent now.
+    // Member 2 votes again, so the view keeps a quorum when member 3 goes silent.
     stage.lose(|letter| letter.from == 3);
     stage.run(&[0, 1, 2], 0, last + 1);
-    assert!([0, 1, 2].iter().all(|place| stage.status(*place).decided > last));
+    assert!([0, 1, 2].iter().all(|member| stage.status(*member).decided > last));
 }
 
 #[test]
@@ -171,16 +171,16 @@ fn two_prepares_or_commits_at_a_height_are_accused_once_and_count_once() {
             stage.deliver(|letter| letter.is_prepare(0, 101));
         }
         for name in 0..5 {
-            let lie = vote(&stage, 2, kind, 0, stranger(name));
-            stage.say(2, 0, lie);
+            let lie = vote(&stage, 2, kind, 0, unknown_block(name));
+            stage.inject(2, 0, lie);
         }
         let [evidence] = stage.accused(0) else { panic!("one accusation") };
         assert_eq!((evidence.validator.at(), evidence.conflict), (2, conflict));
-        // With the liar's true vote there would be three.
+        // The equivocator's vote for the real block would complete a quorum, but must not count.
         let is_vote = |letter: &Letter<Message>| letter.is_prepare(0, 101) || letter.is_commit(0, 101);
         stage.deliver(|letter| is_vote(letter) && letter.to == 0 && letter.from == 2);
         match kind {
-            Kind::Prepare => assert!(!says(&stage, 0, |letter| letter.is_commit(0, 101))),
+            Kind::Prepare => assert!(!has_sent(&stage, 0, |letter| letter.is_commit(0, 101))),
             _ => {
                 stage.deliver(|letter| is_vote(letter) && letter.to == 0 && letter.from == 3);
                 assert!(stage.decided(0).is_empty());
@@ -197,11 +197,11 @@ fn a_commit_and_a_view_change_that_hides_it_are_accused_in_either_order() {
         let of_base = FinalCertificate { header: base(), finality: Finality::Base };
         let change = ViewChange::sign(&setup.instance, &setup.key, 1, of_base, Vec::new());
         let change = Message::ViewChange(change);
-        let commit = vote(&stage, 2, Kind::Commit, 0, stranger(7));
+        let commit = vote(&stage, 2, Kind::Commit, 0, unknown_block(7));
         let (first, second) = if commit_first { (commit, change) } else { (change, commit) };
-        stage.say(2, 0, first);
+        stage.inject(2, 0, first);
         assert!(stage.accused(0).is_empty());
-        stage.say(2, 0, second);
+        stage.inject(2, 0, second);
         let [evidence] = stage.accused(0) else { panic!("one accusation") };
         assert_eq!(evidence.conflict, "a commit and a view change that hides it");
         for part in [&evidence.first, &evidence.second] {
@@ -213,49 +213,49 @@ fn a_commit_and_a_view_change_that_hides_it_are_accused_in_either_order() {
 #[test]
 fn a_prepared_block_keeps_its_id_through_view_changes_whoever_leads_them() {
     let mut stage = Stage::of_four();
-    commit_unheard(&mut stage, 102);
-    // In view 2 as in view 1, everyone prepares again what view 0 left, and nobody hears enough of it.
-    stage.ask_for(&ALL, 1);
+    commit_undelivered(&mut stage, 102);
+    // Views 1 and 2 both re-propose the blocks of view 0. The prepares of view 1 are lost.
+    stage.change_view_to(&ALL, 1);
     stage.lose(|_| true);
-    stage.ask_for(&ALL, 2);
+    stage.change_view_to(&ALL, 2);
     stage.run(&ALL, 2, 103);
-    for place in ALL {
+    for member in ALL {
         let proposers: Vec<usize> =
-            stage.decided(place).iter().map(|block| block.header.proposer.at()).collect();
+            stage.decided(member).iter().map(|block| block.header.proposer.at()).collect();
         assert_eq!(proposers, [leader(0, 101), leader(0, 102), leader(2, 103)]);
-        assert_eq!(heights(&stage, place), [101, 102, 103]);
+        assert_eq!(heights(&stage, member), [101, 102, 103]);
     }
     assert!(!stage.has_forked());
 }
 
 #[test]
-fn a_member_that_never_saw_a_block_that_the_view_proposes_again_fetches_it_and_prepares_it() {
+fn a_member_fetches_and_prepares_a_reproposed_block_that_it_lacks() {
     let mut stage = Stage::of_four();
     stage.lose(|letter| letter.to == 2);
-    commit_unheard(&mut stage, 101);
-    stage.ask_for(&ALL, 1);
-    assert!(!says(&stage, 2, |letter| letter.is_prepare(1, 101)));
+    commit_undelivered(&mut stage, 101);
+    stage.change_view_to(&ALL, 1);
+    assert!(!has_sent(&stage, 2, |letter| letter.is_prepare(1, 101)));
     stage.deliver(Letter::is_fetch);
-    assert!(says(&stage, 2, |letter| letter.is_prepare(1, 101)));
+    assert!(has_sent(&stage, 2, |letter| letter.is_prepare(1, 101)));
 }
 
 #[test]
-fn after_giving_a_view_up_nobody_commits_in_it_even_after_a_crash() {
+fn a_member_never_commits_in_a_view_that_it_left_even_after_a_crash() {
     let mut stage = Stage::of_four();
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
     stage.change_view(0);
     stage.deliver(|letter| letter.is_prepare(0, 101) && letter.to == 0);
-    assert!(!says(&stage, 0, |letter| letter.is_commit(0, 101)));
+    assert!(!has_sent(&stage, 0, |letter| letter.is_commit(0, 101)));
     stage.restart(0);
     assert_eq!(stage.view(0), 1, "it still asks for the next view");
-    let prepares = [1, 2].map(|place| (place, prepare_of(&stage, place)));
-    prepares.into_iter().for_each(|(place, prepare)| stage.say(place, 0, prepare));
-    assert!(!says(&stage, 0, |letter| letter.is_commit(0, 101)));
+    let prepares = [1, 2].map(|member| (member, prepare_of(&stage, member)));
+    prepares.into_iter().for_each(|(member, prepare)| stage.inject(member, 0, prepare));
+    assert!(!has_sent(&stage, 0, |letter| letter.is_commit(0, 101)));
 }
 
-/// The prepare at 101 in view 0 that a member has said.
-fn prepare_of(stage: &Stage, place: usize) -> Message {
-    let record = stage.disk(place).iter().find_map(|(_, record)| match record {
+/// A member's recorded prepare for height 101 in view 0.
+fn prepare_of(stage: &Stage, member: usize) -> Message {
+    let record = stage.disk(member).iter().find_map(|(_, record)| match record {
         Record::Prepare(prepare) if prepare.vote.block.height == 101 => Some(prepare.clone()),
         _ => None,
     });
@@ -263,30 +263,30 @@ fn prepare_of(stage: &Stage, place: usize) -> Message {
 }
 
 #[test]
-fn a_lost_new_view_is_asked_for_and_given_again() {
+fn a_lost_new_view_is_resent_on_request() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
-    stage.ask_for(&[0, 1, 3], 1);
+    stage.change_view_to(&[0, 1, 3], 1);
     stage.change_view(2);
     stage.lose(|letter| letter.to == 2 || letter.from == 2);
-    // It says its view change again: whoever is in the view answers.
-    stage.say_again(2);
+    // Member 2 retransmits its view change, and members already in the view reply with the `NewView`.
+    stage.resend(2);
     stage.deliver(|letter| letter.is_view_change(1) && letter.from == 2);
     stage.deliver(|letter| letter.is_new_view(1) && letter.to == 2);
-    stage.say_again(0);
+    stage.resend(0);
     stage.deliver(|letter| letter.is_pre_prepare(1, 101) && letter.to == 2);
-    assert!(says(&stage, 2, |letter| letter.is_prepare(1, 101)), "it takes part");
+    assert!(has_sent(&stage, 2, |letter| letter.is_prepare(1, 101)), "it takes part");
 }
 
 #[test]
-fn a_lost_view_change_is_said_again() {
+fn a_lost_view_change_is_resent() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
-    ALL.iter().for_each(|place| stage.change_view(*place));
+    ALL.iter().for_each(|member| stage.change_view(*member));
     stage.lose(|_| true);
-    ALL.iter().for_each(|place| stage.say_again(*place));
+    ALL.iter().for_each(|member| stage.resend(*member));
     stage.deliver(|letter| letter.is_view_change(1));
-    assert!(says(&stage, leader(1, 101), |letter| letter.is_new_view(1)));
+    assert!(has_sent(&stage, leader(1, 101), |letter| letter.is_new_view(1)));
 }
 
 #[test]
@@ -310,7 +310,7 @@ fn a_member_that_heard_only_commits_fetches_the_block_and_decides_it() {
     }
     stage.deliver(|letter| letter.is_commit(0, 103) && letter.to == 2);
     assert!(stage.decided(2).is_empty());
-    stage.give(2, Input::Timeout(Timer::Fetch));
+    stage.feed(2, Input::Timeout(Timer::Fetch));
     stage.deliver(Letter::is_fetch);
     assert_eq!(heights(&stage, 2), [101, 102, 103]);
 }
@@ -321,46 +321,48 @@ fn decided_blocks_that_are_not_sealed_survive_a_crash_of_all_members_at_once() {
     run_among(&mut stage, &ALL, 6);
     let before = ids(&stage.decided(0)[..6]);
     stage.lose(|_| true);
-    ALL.iter().for_each(|place| stage.restart(*place));
+    ALL.iter().for_each(|member| stage.restart(*member));
     assert!(
-        ALL.iter().all(|place| stage.decided(*place).is_empty()),
+        ALL.iter().all(|member| stage.decided(*member).is_empty()),
         "what was decided has to be heard again"
     );
     run_among(&mut stage, &ALL, 6);
-    assert!(ALL.iter().all(|place| ids(&stage.decided(*place)[..6]) == before));
+    assert!(ALL.iter().all(|member| ids(&stage.decided(*member)[..6]) == before));
 }
 
 #[test]
-fn a_member_whose_peers_have_truncated_says_so_and_goes_on_from_a_sealed_block() {
+fn a_member_whose_peers_have_truncated_catches_up_from_a_sealed_block() {
     let mut stage = Stage::of_four();
     run_among(&mut stage, &[0, 1, 3], 10);
     stage.lose(|_| true);
     let tenth = stage.decided(0)[9].header.clone();
-    [0, 1, 3].iter().for_each(|place| stage.give(*place, Input::Stable(sealed(&tenth, 4, Scheme::StandIn))));
-    stage.say(2, 0, Message::Hello(Hello { view: 0, decided: 100 }));
+    [0, 1, 3]
+        .iter()
+        .for_each(|member| stage.feed(*member, Input::Stable(sealed(&tenth, 4, Scheme::StandIn))));
+    stage.inject(2, 0, Message::Hello(Hello { view: 0, decided: 100 }));
     for _ in 0..5 {
         stage.deliver(|letter| letter.from == 2 || letter.to == 2);
-        stage.give(2, Input::Timeout(Timer::Fetch));
+        stage.feed(2, Input::Timeout(Timer::Fetch));
     }
     assert_eq!(stage.behind(2), Some(110));
     stage.lose(|_| true);
-    stage.give(2, Input::Stable(sealed(&tenth, 4, Scheme::StandIn)));
-    ALL.iter().for_each(|place| stage.say_again(*place));
+    stage.feed(2, Input::Stable(sealed(&tenth, 4, Scheme::StandIn)));
+    ALL.iter().for_each(|member| stage.resend(*member));
     run_among(&mut stage, &ALL, 2);
     let first = stage.decided(2)[0].header.clone();
     assert_eq!((first.height, first.parent), (111, tenth.id()));
 }
 
 #[test]
-fn a_stable_block_truncates_the_log_and_a_restart_needs_no_more() {
+fn a_member_restarts_from_a_log_truncated_at_the_stable_block() {
     let mut stage = Stage::of_four();
     run_among(&mut stage, &ALL, 10);
     let records = stage.disk(0).len();
     let (eighth, tail) = (stage.decided(0)[7].header.clone(), ids(&stage.decided(0)[8..10]));
-    stage.give(0, Input::Stable(sealed(&eighth, 4, Scheme::StandIn)));
+    stage.feed(0, Input::Stable(sealed(&eighth, 4, Scheme::StandIn)));
     assert!(stage.truncated(0) > records as u64 / 2, "most records are gone");
     stage.restart_from(0, &eighth);
-    ALL.iter().for_each(|place| stage.say_again(*place));
+    ALL.iter().for_each(|member| stage.resend(*member));
     run_among(&mut stage, &ALL, 12);
     assert_eq!(ids(&stage.decided(0)[..2]), tail);
 }
@@ -371,7 +373,7 @@ fn leaders_take_turns_by_height_within_a_view() {
     for count in [20, 40, 60, 80] {
         run_and_seal(&mut stage, count);
     }
-    assert!(ALL.iter().all(|place| stage.view(*place) == 0), "no view was given up");
+    assert!(ALL.iter().all(|member| stage.view(*member) == 0), "no view was given up");
     for block in stage.decided(0) {
         let turn = usize::try_from(block.header.height / TURN_HEIGHTS).unwrap();
         assert_eq!(block.header.proposer.at(), turn % 4);
@@ -379,7 +381,7 @@ fn leaders_take_turns_by_height_within_a_view() {
 }
 
 #[test]
-fn a_repeated_proposal_gets_the_same_prepare_and_a_restarted_leader_says_the_same_again() {
+fn a_restarted_leader_repeats_its_proposal_and_gets_the_same_prepare() {
     let mut stage = Stage::of_four();
     let proposal = |stage: &Stage| {
         let found = stage.pool.iter().find(|letter| letter.is_pre_prepare(0, 101) && letter.to == 0);
@@ -389,7 +391,7 @@ fn a_repeated_proposal_gets_the_same_prepare_and_a_restarted_leader_says_the_sam
     stage.lose(|_| true);
     stage.restart(3);
     assert_eq!(proposal(&stage), first, "it says the same again");
-    (0..2).for_each(|_| stage.say(3, 0, first.clone()));
+    (0..2).for_each(|_| stage.inject(3, 0, first.clone()));
     let mut prepares =
         stage.pool.iter().filter(|letter| letter.from == 0 && letter.is_prepare(0, 101) && letter.to == 3);
     let (one, two) = (prepares.next().unwrap(), prepares.next().unwrap());
@@ -400,12 +402,12 @@ fn a_repeated_proposal_gets_the_same_prepare_and_a_restarted_leader_says_the_sam
 fn votes_of_far_views_and_heights_are_not_kept() {
     let mut stage = Stage::of_four();
     let highest = 100 + 2 * WINDOW as u64;
-    // Only a vote that was kept can be found to conflict.
+    // Equivocation is detected only against a stored vote, so evidence shows whether the first vote was stored.
     let mut is_kept = |kind: Kind, view: View, height: Height| {
         let before = stage.accused(0).len();
         for name in [1, 2] {
             let lie = vote(&stage, 2, kind, view, Point { height, id: BlockId(Hash([name; 32])) });
-            stage.say(2, 0, lie);
+            stage.inject(2, 0, lie);
         }
         stage.accused(0).len() > before
     };
@@ -414,7 +416,7 @@ fn votes_of_far_views_and_heights_are_not_kept() {
         (u64::MAX, 101),
         (0, highest + 1),
         (0, u64::MAX),
-        (0, 50), // Long decided.
+        (0, 50), // Far below the decided height.
     ];
     for (view, height) in far {
         assert!(!is_kept(Kind::Prepare, view, height), "view {view}, height {height}");
@@ -425,33 +427,33 @@ fn votes_of_far_views_and_heights_are_not_kept() {
 }
 
 #[test]
-fn blocks_that_nobody_asked_for_are_not_taken() {
+fn unsolicited_blocks_are_ignored() {
     let mut stage = Stage::of_four();
     let lie = block(&stage.setup(1).clone(), 1, &base(), 9_000);
     stage.lose(|_| true);
-    stage.say(1, 0, Message::Blocks(Blocks(vec![Arc::clone(&lie)])));
-    stage.say(2, 0, Message::Fetch(Fetch { block: lie.id(), above: 100 }));
+    stage.inject(1, 0, Message::Blocks(Blocks(vec![Arc::clone(&lie)])));
+    stage.inject(2, 0, Message::Fetch(Fetch { block: lie.id(), above: 100 }));
     assert!(matches!(stage.pool.last().unwrap().message, Message::Gone(100)));
 }
 
 #[test]
-fn a_block_is_believed_to_be_the_base_only_if_it_is() {
+fn base_finality_is_accepted_only_for_the_base_block() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
     let mut elsewhere = base();
     elsewhere.height += 9;
     let lie = FinalCertificate { header: elsewhere, finality: Finality::Base };
-    stage.say(1, 0, Message::Final(lie.clone()));
+    stage.inject(1, 0, Message::Final(lie.clone()));
     let setup = stage.setup(1).clone();
     let change = ViewChange::sign(&setup.instance, &setup.key, 1, lie, Vec::new());
-    stage.say(1, 0, Message::ViewChange(change));
-    stage.give(0, Input::Timeout(Timer::Fetch));
+    stage.inject(1, 0, Message::ViewChange(change));
+    stage.feed(0, Input::Timeout(Timer::Fetch));
     assert!(stage.pool.is_empty(), "no fetch, no answer");
     assert!(stage.status(0).timed_out.is_empty());
 }
 
 #[test]
-fn a_lone_member_decides_only_what_its_disk_holds() {
+fn a_single_member_decides_only_after_its_records_are_durable() {
     use witan_consensus::engine::{Draft, Engine, Tick};
     use witan_consensus::pbft::Pbft;
     let setup = crate::common::setup::<Pbft>(0, 1, Scheme::StandIn, 1);

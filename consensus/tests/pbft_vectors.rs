@@ -1,4 +1,4 @@
-//! Known answers for everything that PBFT puts on the wire or into its log: see `common/vectors.rs`.
+//! Test vectors for PBFT's messages, records and timers: see `common/vectors.rs`.
 
 use crate::common::vectors::{INSTANCE, block, check, key, signed, wire};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ fn point(header: &Header) -> Point {
     Point { height: header.height, id: header.id() }
 }
 
-/// The block above the common one.
+/// A child of the shared fixture `block(0)`.
 fn child() -> Block {
     let parent = block(0);
     let header =
@@ -63,12 +63,12 @@ fn prepare() -> Prepare {
     Prepare { vote: vote(Kind::Prepare), leader: Some(leader.prepare.signature) }
 }
 
-fn view_change(place: u8) -> ViewChange {
-    ViewChange::sign(&INSTANCE, &key(place), 4, committed(), vec![prepared(u64::from(place))])
+fn view_change(member: u8) -> ViewChange {
+    ViewChange::sign(&INSTANCE, &key(member), 4, committed(), vec![prepared(u64::from(member))])
 }
 
 fn new_view() -> NewView {
-    let changes = (0..3).map(|place: u8| (ValidatorIndex(place.into()), view_change(place)));
+    let changes = (0..3).map(|member: u8| (ValidatorIndex(member.into()), view_change(member)));
     NewView::sign(&INSTANCE, &key(1), 4, &BTreeMap::from_iter(changes)).unwrap()
 }
 
@@ -106,6 +106,6 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[test]
-fn every_message_and_record_has_the_bytes_it_always_had() {
+fn encodings_match_the_vectors() {
     check("pbft", &vectors());
 }

@@ -9,13 +9,13 @@ use witan_consensus::pbft::{
 };
 use witan_types::{Height, Scheme, SealedHeader};
 
-/// Decides the contested block first.
+/// The member that decides the contested block first.
 const DECIDER: usize = 0;
-/// Byzantine: it discards its records.
+/// The Byzantine member, which discards its records.
 const BYZANTINE: usize = 1;
-/// Its stable block stays at the base.
+/// The member whose stable block stays at the base block.
 const LAGGING: usize = 2;
-/// Misses view 1.
+/// The member that misses view 1.
 const ABSENT: usize = 3;
 /// The first height above the lagging member's window.
 const BEYOND: Height = 100 + WINDOW as Height + 1;
@@ -23,7 +23,7 @@ const BEYOND: Height = 100 + WINDOW as Height + 1;
 const CONTESTED: Height = BEYOND + 1;
 
 fn stage(fault: Option<PlantedFault>) -> Stage {
-    Stage::told(4, Drafts::WhenTold, fault)
+    Stage::recording(4, Drafts::WhenTold, fault)
 }
 
 fn sealed_at(stage: &Stage, height: Height) -> SealedHeader {
@@ -31,9 +31,9 @@ fn sealed_at(stage: &Stage, height: Height) -> SealedHeader {
     sealed(&block.header, 4, Scheme::StandIn)
 }
 
-fn fetch(stage: &mut Stage, place: usize) {
+fn fetch(stage: &mut Stage, member: usize) {
     stage.now += BASE_TIMEOUT / 4;
-    stage.give(place, Input::Timeout(Timer::Fetch));
+    stage.feed(member, Input::Timeout(Timer::Fetch));
     stage.deliver(Letter::is_fetch);
 }
 
@@ -48,13 +48,13 @@ fn repropose_beyond_the_window(stage: &mut Stage) {
             let stable = sealed_at(stage, height);
             [DECIDER, BYZANTINE, ABSENT]
                 .into_iter()
-                .for_each(|place| stage.give(place, Input::Stable(stable.clone())));
+                .for_each(|member| stage.feed(member, Input::Stable(stable.clone())));
         }
     }
     stage.lose(|_| true);
     fetch(stage, LAGGING);
     assert_eq!(stage.status(LAGGING).decided, BEYOND);
-    stage.ask_for(&[DECIDER, BYZANTINE, LAGGING], 1);
+    stage.change_view_to(&[DECIDER, BYZANTINE, LAGGING], 1);
     fetch(stage, LAGGING);
     stage.deliver(|letter| letter.is_prepare(1, CONTESTED) && letter.to != ABSENT);
 }
@@ -74,12 +74,12 @@ fn decide_without_the_decider(stage: &mut Stage) {
     stage.restart_from(BYZANTINE, &stable.header);
     stage.restart_with(BYZANTINE, 0);
     for asked in 1..=view {
-        [BYZANTINE, ABSENT].into_iter().for_each(|place| stage.change_view(place));
+        [BYZANTINE, ABSENT].into_iter().for_each(|member| stage.change_view(member));
         assert_eq!(stage.view(ABSENT), asked);
         stage.deliver(|letter| matches!(letter.message, Message::ViewChange(_)) && letter.is_among(&others));
     }
     stage.deliver(|letter| letter.is_new_view(view) && letter.is_among(&others));
-    stage.give(LAGGING, Input::Stable(stable));
+    stage.feed(LAGGING, Input::Stable(stable));
     fetch(stage, BYZANTINE);
     stage.draft(leader(view, CONTESTED));
     stage.run(&others, view, CONTESTED);
@@ -108,10 +108,10 @@ fn has_committed_contested(stage: &Stage) -> bool {
 fn a_vote_beyond_the_window_is_cast_once_the_stable_block_advances() {
     let mut stage = stage(None);
     repropose_beyond_the_window(&mut stage);
-    stage.give(LAGGING, Input::Stable(sealed_at(&stage, 101)));
+    stage.feed(LAGGING, Input::Stable(sealed_at(&stage, 101)));
     let is_prepare = |record: &Record| matches!(record, Record::Prepare(it) if it.vote.view == 1);
     assert!(!stage.disk(LAGGING).iter().any(|(_, record)| is_prepare(record)), "still one height short");
-    stage.give(LAGGING, Input::Stable(sealed_at(&stage, 102)));
+    stage.feed(LAGGING, Input::Stable(sealed_at(&stage, 102)));
     stage.run(&[DECIDER, BYZANTINE, LAGGING], 1, CONTESTED);
     assert_eq!((stage.status(DECIDER).decided, stage.view(DECIDER)), (CONTESTED, 1));
 }
@@ -127,10 +127,10 @@ fn a_recorded_prepare_beyond_the_window_is_committed_only_once_the_window_reache
         fetch(&mut stage, LAGGING);
         assert!(stage.now < BASE_TIMEOUT * 5, "it catches up");
     }
-    [DECIDER, BYZANTINE].into_iter().for_each(|place| stage.say_again(place));
+    [DECIDER, BYZANTINE].into_iter().for_each(|member| stage.resend(member));
     stage.deliver(|letter| letter.is_prepare(1, CONTESTED) && letter.to == LAGGING);
     assert!(!has_committed_contested(&stage));
-    stage.give(LAGGING, Input::Stable(sealed_at(&stage, 102)));
+    stage.feed(LAGGING, Input::Stable(sealed_at(&stage, 102)));
     assert!(has_committed_contested(&stage));
 }
 

@@ -1,5 +1,5 @@
-//! Directed runs of primary-backup, in which the story plays the view service. Those with a mutant fork the chain under it,
-//! and only then. `paxos_stories.rs` has the remaining mutants of replication.
+//! Directed tests of primary-backup, in which the test acts as the view service. A scenario with a mutant must fork the
+//! chain with the mutant, and not without it. `paxos_stories.rs` has the remaining mutants of replication.
 
 use crate::common::stage::{Drafts, Staged, forks_only_under, ids};
 use witan_consensus::engine::{Engine as _, Input, Outputs, Seq, Setup, Suspicion};
@@ -41,18 +41,18 @@ fn propose(stage: &mut Stage, primary: usize) {
     stage.deliver(|_| true);
 }
 
-/// Lets a member's heartbeats pass without any message.
-fn wait(stage: &mut Stage, place: usize, beats: usize) -> Option<Suspicion> {
-    (0..beats).for_each(|_| stage.fire_timers(place));
+/// Fires a member's timers `beats` times without delivering any message, and returns its suspicion, if any.
+fn wait(stage: &mut Stage, member: usize, beats: usize) -> Option<Suspicion> {
+    (0..beats).for_each(|_| stage.fire_timers(member));
     stage.lose(|_| true);
-    stage.engine(place).suspicion()
+    stage.engine(member).suspicion()
 }
 
-/// Gives a backup the view that it asks for, if it asks.
+/// Lets `backup` time out. If it reports a suspicion with `has_block` set, gives it a view without the suspects.
 fn fail_over(stage: &mut Stage, backup: usize) {
     if let Some(suspicion) = wait(stage, backup, 20).filter(|it| it.has_block) {
         let view = View::first(stage.size()).after(stage.setup(backup).me, &suspicion.suspects);
-        stage.give(backup, Input::View(view.unwrap()));
+        stage.feed(backup, Input::View(view.unwrap()));
     }
 }
 
@@ -72,7 +72,7 @@ fn a_block_waits_for_every_backup_until_a_view_removes_the_silent_one() {
         stage.engine(0).suspicion(),
         Some(Suspicion { view: 1, suspects: suspects.clone(), has_block: true })
     );
-    stage.give(0, Input::View(View::first(3).after(ValidatorIndex(0), &suspects).unwrap()));
+    stage.feed(0, Input::View(View::first(3).after(ValidatorIndex(0), &suspects).unwrap()));
     stage.deliver(|letter| letter.is_between(&[0, 1]));
     assert_eq!((stage.decided(0).len(), ids(stage.decided(1))), (2, ids(stage.decided(0))));
 }
@@ -82,7 +82,7 @@ fn a_closed_connection_shortens_the_wait_and_an_answer_withdraws_the_suspicion()
     let mut stage = Stage::new(2, None);
     start(&mut stage);
     assert_eq!(wait(&mut stage, 1, 1), None);
-    stage.give(1, Input::Disconnected(ValidatorIndex(0)));
+    stage.feed(1, Input::Disconnected(ValidatorIndex(0)));
     assert!(wait(&mut stage, 1, 1).is_some());
     stage.fire_timers(1);
     stage.deliver(|_| true);
@@ -100,7 +100,7 @@ fn deposed_primary_proposes(stage: &mut Stage, restarts: bool) {
         stage.restart(1);
     }
     propose(stage, 0);
-    stage.give(1, Input::View(view));
+    stage.feed(1, Input::View(view));
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_backup_that_does_not_save_blocks_forks() {
     forks_only_under(PlantedFault::Replication(Replication::BlockNotSaved), 2, |stage: &mut Stage| {
         start(stage);
         stage.restart(1);
-        stage.give(1, Input::View(View::first(2).after(ValidatorIndex(1), &[ValidatorIndex(0)]).unwrap()));
+        stage.feed(1, Input::View(View::first(2).after(ValidatorIndex(1), &[ValidatorIndex(0)]).unwrap()));
         propose(stage, 1);
     });
 }
@@ -135,8 +135,8 @@ fn a_backup_that_does_not_save_blocks_forks() {
 fn members_that_skip_the_view_service_fork() {
     forks_only_under(PlantedFault::SkipsViewService, 2, |stage: &mut Stage| {
         start(stage);
-        for place in [0, 1] {
-            wait(stage, place, 20);
+        for member in [0, 1] {
+            wait(stage, member, 20);
         }
         propose(stage, 0);
         propose(stage, 1);

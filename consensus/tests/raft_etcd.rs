@@ -1,17 +1,17 @@
-//! What a majority holds, by the cases of etcd's Raft: see `data/etcd-raft/README.md`.
+//! Checks the commit index calculation against etcd's Raft test cases: see `data/etcd-raft/README.md`.
 
 use witan_consensus::raft::rules::held_by_quorum;
 
 const CASES: &str = include_str!("data/etcd-raft/majority_commit.txt");
 
-/// A case: what each member holds, none if that is not known, and what a majority of them holds.
+/// A test case: each member's match index (0 if unknown), and the expected commit index.
 struct Case {
     line: String,
     held: Vec<u64>,
     committed: u64,
 }
 
-/// The numbers of `name=(1, 2, _)`; an unknown one is 0.
+/// Parses the list in `name=(1, 2, _)`, reading `_` as 0.
 fn list(line: &str, name: &str) -> Option<Vec<u64>> {
     let (_, rest) = line.split_once(&format!("{name}=("))?;
     let (inner, _) = rest.split_once(')')?;
@@ -22,12 +22,12 @@ fn list(line: &str, name: &str) -> Option<Vec<u64>> {
     Some(inner.split(',').map(number).collect())
 }
 
-/// A command is a line, dashes, and its answer up to a blank line, whose last line says what is committed.
+/// Parses the cases. Each has a command line, `----`, and output that ends with the commit index and a blank line.
 fn cases() -> Vec<Case> {
     let mut cases = Vec::new();
     let mut lines = CASES.lines().filter(|line| !line.starts_with('#'));
     while let Some(line) = lines.next() {
-        // The first has no members: it is about joint quorums, which Witan has no use for.
+        // Skips the first case, the empty quorum. It matters only for joint quorums, which Witan does not use.
         let Some(members) = list(line, "committed cfg") else { continue };
         assert_eq!(lines.next(), Some("----"));
         let answer: Vec<&str> = lines.by_ref().take_while(|line| !line.trim().is_empty()).collect();
@@ -40,7 +40,7 @@ fn cases() -> Vec<Case> {
 }
 
 #[test]
-fn a_majority_holds_what_etcd_says_it_does() {
+fn the_commit_index_matches_etcds_test_cases() {
     let cases = cases();
     assert_eq!(cases.len(), CASES.matches("committed cfg").count());
     assert_eq!(cases.len(), 15);

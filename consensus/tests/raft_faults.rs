@@ -1,5 +1,5 @@
-//! The mutation gate of Raft's rules: each story ends with two different decided blocks at one height under its planted
-//! fault, and with one chain without it. A rule that one of these lets go unbroken would be a rule nobody needs.
+//! Mutation tests of Raft's safety rules. Each scenario forks the chain with its mutant and not without it, which shows
+//! that the mutated rule is necessary.
 
 use crate::common::BASE_TIMEOUT;
 use crate::common::raft::Stage;
@@ -7,12 +7,12 @@ use crate::common::stage::{Letter, forks_only_under};
 use witan_consensus::engine::{Input, Verdict};
 use witan_consensus::raft::{Message, PlantedFault};
 
-/// 0 and 1 both stand in term 1, and 2 is asked for its vote by 0 first; `between` happens before 1 asks it too.
-fn two_stand_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
-    stage.stand(0);
+/// Members 0 and 1 both campaign in term 1 and request member 2's vote, in that order. `between` runs in between.
+fn two_candidates_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
+    stage.start_pre_vote(0);
     stage.deliver(|letter| letter.is_pre_vote() && letter.is_between(&[0, 2]));
     let asked: Vec<Letter<Message>> = stage.pool.iter().filter(|letter| letter.is_vote()).cloned().collect();
-    stage.stand(1);
+    stage.start_pre_vote(1);
     stage.deliver(|letter| letter.is_pre_vote() && letter.is_between(&[1, 2]));
     stage.pool.extend(asked);
     stage.deliver(|letter| letter.is_vote() && letter.is_between(&[0, 2]));
@@ -21,25 +21,25 @@ fn two_stand_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
     assert!(stage.leads(0) && stage.term(0) == 1 && stage.term(1) == 1);
 }
 
-/// Each that leads makes a block, of which 2 alone hears; 2 is not told by 0 what is committed.
+/// Member 0, and then member 1 if it also leads, replicate a block to member 2. Member 0's commit index never arrives.
 fn both_append(stage: &mut Stage) {
     stage.draft(0);
-    stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 2]) && !tells_commit(letter));
+    stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 2]) && !advances_commit(letter));
     assert_eq!(stage.decided(0).len(), 1);
     stage.lose(|letter| !letter.is_between(&[1, 2]));
     stage.append(1, &[1, 2]);
 }
 
-/// Whether a leader says that something is committed.
-fn tells_commit(letter: &Letter<Message>) -> bool {
+/// Whether the message is an append whose commit index is above the base block.
+fn advances_commit(letter: &Letter<Message>) -> bool {
     matches!(&letter.message, Message::Append(append) if append.commit > 100)
 }
 
-/// 0 leads, and decides a block that 1 holds as well; 1 is not told that it is committed.
+/// Member 0 is elected and commits a block with member 1, which does not learn the new commit index.
 fn zero_decides(stage: &mut Stage) {
     assert!(stage.elect(0, &[1]));
     stage.draft(0);
-    stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 1]) && !tells_commit(letter));
+    stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 1]) && !advances_commit(letter));
     assert_eq!(stage.decided(0).len(), 1);
     assert!(stage.decided(1).is_empty());
     stage.lose(|_| true);
@@ -48,18 +48,18 @@ fn zero_decides(stage: &mut Stage) {
 #[test]
 fn an_entry_of_an_older_term_committed_by_counting_forks() {
     forks_only_under(PlantedFault::CommitOlderTerm, 5, |stage: &mut Stage| {
-        // Figure 8. (a) 0 leads, and its first block reaches 1 alone.
+        // Figure 8 of the Raft paper. (a) Member 0 leads, and its first block reaches only member 1.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 1]);
         assert_eq!(stage.end(1), 101);
-        // (b) 4 leads by the votes of others, and has another block at that height; nobody hears of it.
+        // (b) Members 2 and 3 elect member 4, which appends another block at that height but does not replicate it.
         assert!(stage.elect(4, &[2, 3]));
         stage.draft(4);
-        // (c) 0 leads again, and its old block reaches 2: a majority holds it, and nothing of this term is above it.
+        // (c) Member 0 leads again. Its old block reaches a majority, but no entry of the current term follows it.
         assert!(stage.elect(0, &[1, 2]));
         stage.replicate(&[0, 1, 2]);
         assert_eq!(stage.end(2), 101);
-        // (d) 4 leads again, and its block replaces that one everywhere: what is above it is of its term.
+        // (d) Member 4 leads again, overwrites that block, and commits its own through an entry of the current term.
         assert!(stage.elect(4, &[2, 3]));
         stage.append(4, &[2, 3, 4]);
         assert_eq!(stage.decided(4).len(), 2);
@@ -69,7 +69,7 @@ fn an_entry_of_an_older_term_committed_by_counting_forks() {
 #[test]
 fn two_votes_in_a_term_fork() {
     forks_only_under(PlantedFault::VoteTwice, 3, |stage: &mut Stage| {
-        two_stand_in_one_term(stage, |_| {});
+        two_candidates_in_one_term(stage, |_| {});
         both_append(stage);
     });
 }
@@ -77,15 +77,15 @@ fn two_votes_in_a_term_fork() {
 #[test]
 fn a_vote_forgotten_in_a_crash_forks() {
     forks_only_under(PlantedFault::BallotWithoutRecord, 3, |stage: &mut Stage| {
-        two_stand_in_one_term(stage, |stage| stage.restart(2));
+        two_candidates_in_one_term(stage, |stage| stage.restart(2));
         both_append(stage);
     });
 }
 
 #[test]
-fn a_refusal_taken_for_a_vote_forks() {
+fn counting_a_refusal_as_a_vote_forks() {
     forks_only_under(PlantedFault::RefusalCounts, 3, |stage: &mut Stage| {
-        two_stand_in_one_term(stage, |_| {});
+        two_candidates_in_one_term(stage, |_| {});
         both_append(stage);
     });
 }
@@ -94,11 +94,11 @@ fn a_refusal_taken_for_a_vote_forks() {
 fn an_entry_forgotten_in_a_crash_forks() {
     forks_only_under(PlantedFault::EntryWithoutRecord, 3, |stage: &mut Stage| {
         zero_decides(stage);
-        // 1 crashes. If it forgot the block, it sees no reason not to follow 2, which never had it.
+        // Member 1 crashes. If it forgets the block, it votes for member 2, which never had the block.
         stage.restart(1);
         stage.elect(2, &[1]);
         stage.append(2, &[1, 2]);
-        // If it did not, it alone can lead.
+        // Otherwise member 2 loses the election, and only member 1 can win.
         stage.elect(1, &[2]);
         stage.append(1, &[1, 2]);
         assert!(!stage.decided(1).is_empty());
@@ -108,7 +108,7 @@ fn an_entry_forgotten_in_a_crash_forks() {
 #[test]
 fn a_follower_that_commits_what_it_appends_forks() {
     forks_only_under(PlantedFault::CommitOnAppend, 3, |stage: &mut Stage| {
-        // The leader sends a block ahead of its own fsync, and loses it in a crash. Only 1 has it.
+        // The leader sends a block ahead of its own fsync, and loses it in a crash. Only member 1 has the block.
         assert!(stage.elect(0, &[1, 2]));
         stage.replicate(&[0, 1, 2]);
         let durable = stage.disk(0).len();
@@ -132,14 +132,14 @@ fn a_leader_that_lacks_what_was_committed_forks() {
 }
 
 #[test]
-fn entries_taken_without_the_one_before_them_fork() {
+fn appending_without_matching_the_previous_entry_forks() {
     forks_only_under(PlantedFault::AppendWithoutMatch, 3, |stage: &mut Stage| {
-        // 0 has a block that nobody else has; 1 has another at that height.
+        // Members 0 and 1 each append a different block at the same height, and replicate neither.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
         assert!(stage.elect(1, &[2]));
         stage.draft(1);
-        // When 1 leads again, the first it says to 0 stands on its own block.
+        // Member 1 is re-elected. Its first append to member 0 names its own block as the previous entry.
         assert!(stage.elect(1, &[2]));
         stage.append(1, &[0, 1]);
         assert_eq!(stage.decided(1).len(), 2);
@@ -148,30 +148,30 @@ fn entries_taken_without_the_one_before_them_fork() {
 }
 
 #[test]
-fn what_stands_where_the_leader_has_committed_taken_for_committed_forks() {
+fn applying_the_commit_index_to_unmatched_entries_forks() {
     forks_only_under(PlantedFault::CommitUnmatched, 3, |stage: &mut Stage| {
-        // 0 has a block that nobody else has; 1 leads the next term, and 2 has its block.
+        // Member 0 has an unreplicated block. Member 1 leads the next term, and proposes another at that height.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
         assert!(stage.elect(1, &[2]));
         stage.pool.clear();
-        stage.say_present(1);
+        stage.heartbeat(1);
         stage.draft(1);
         stage
             .deliver(|letter| letter.is_replication() && !letter.has_entries() && letter.is_between(&[0, 1]));
-        // The entries are lost on their way to 0, which then hears that the height is committed.
+        // Member 0 misses the new entry, but then receives a heartbeat whose commit index covers that height.
         stage.lose(|letter| letter.has_entries() && letter.to == 0);
         stage.replicate(&[1, 2]);
         assert_eq!(stage.decided(1).len(), 1);
-        stage.say_present(1);
+        stage.heartbeat(1);
         stage.deliver(|letter| letter.is_append() && !letter.has_entries() && letter.to == 0);
     });
 }
 
 #[test]
-fn an_answer_of_an_earlier_term_taken_for_one_of_this_forks() {
+fn counting_an_acknowledgement_from_an_earlier_term_forks() {
     forks_only_under(PlantedFault::OldAnswerCounts, 5, |stage: &mut Stage| {
-        // 0 leads; 1 takes three of its blocks, and says so very late.
+        // Member 0 leads and replicates three blocks to member 1, whose last acknowledgement is delayed.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 1]);
         for _ in 0..2 {
@@ -181,18 +181,18 @@ fn an_answer_of_an_earlier_term_taken_for_one_of_this_forks() {
         let late: Vec<Letter<Message>> =
             stage.pool.iter().filter(|letter| letter.is_matched(103)).cloned().collect();
         assert_eq!(late.len(), 1);
-        // 4 leads, and its block replaces those of 0.
+        // Member 4 leads, and overwrites member 0's log.
         assert!(stage.elect(4, &[2, 3]));
         stage.append(4, &[0, 4]);
         assert_eq!(stage.end(0), 101);
-        // 0 leads again. Its next block reaches 2; what 1 holds at that height is another.
+        // Member 0 leads again and replicates a new block to member 2. Member 1 holds a different block at that height.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 2]);
         assert_eq!(stage.end(2), 102);
         stage.pool.extend(late);
         stage.deliver(|letter| letter.is_matched(103));
         stage.lose(|_| true);
-        // 4 leads once more, without them.
+        // Member 4 is elected again, without members 0 and 2.
         assert!(stage.elect(4, &[1, 3]));
         stage.append(4, &[1, 3, 4]);
         assert_eq!(stage.decided(4).len(), 2);
@@ -200,28 +200,28 @@ fn an_answer_of_an_earlier_term_taken_for_one_of_this_forks() {
 }
 
 #[test]
-fn a_new_leader_that_goes_on_taking_what_the_last_one_sent_forks() {
+fn a_new_leader_that_still_appends_its_predecessors_entries_forks() {
     forks_only_under(PlantedFault::LeaderTakesIn, 3, |stage: &mut Stage| {
         assert!(stage.elect(0, &[1, 2]));
         stage.append(0, &[0, 1, 2]);
-        // A block of 0 waits for the ledger of 1 when 0 hands over to it.
+        // Member 1 is still validating a block from member 0 when member 0 transfers leadership to it.
         stage.verdict = None;
         stage.now += BASE_TIMEOUT / 10;
         stage.append(0, &[0, 1]);
         let waiting = *stage.asked(1).last().unwrap();
-        // The follower that answered last is the heir.
-        stage.say_present(0);
+        // Leadership goes to the follower that replied last.
+        stage.heartbeat(0);
         stage.replicate(&[0, 1]);
-        stage.give(0, Input::Leaving);
+        stage.feed(0, Input::Leaving);
         stage.deliver(|letter| !letter.is_replication());
         assert!(stage.leads(1));
-        // It leads by the vote of 2, with whom it decides a block of its own at that height.
+        // Member 1 now leads, and commits its own block at that height with member 2.
         stage.verdict = Some(Verdict::Valid);
         stage.append(1, &[1, 2]);
         assert_eq!(stage.decided(1).len(), 2);
-        // Only now the ledger approves the other. A leader replaces nothing in its log.
-        stage.give(1, Input::Validated(waiting, Verdict::Valid));
-        stage.say_present(1);
+        // Validation of the old block finishes only now. A leader must never overwrite its own log.
+        stage.feed(1, Input::Validated(waiting, Verdict::Valid));
+        stage.heartbeat(1);
         stage.replicate(&[0, 1]);
         stage.append(1, &[0, 1]);
         assert!(stage.decided(0).len() > 1);

@@ -1,4 +1,4 @@
-//! What Raft writes down before it says anything, and what it remembers of it after a crash at any record.
+//! Raft's persistence: records are durable before the messages that depend on them, and a crash at any record is safe.
 
 use crate::common::raft::{Stage, append, entries, root};
 use crate::common::{base, sealed, setup};
@@ -8,17 +8,17 @@ use witan_consensus::raft::{
 };
 use witan_types::{Height, Payload, Scheme, ValidatorIndex};
 
-/// What is said to member 0, one after the other.
-fn say_each(stage: &mut Stage, messages: &[(usize, Message)]) {
-    messages.iter().for_each(|(from, message)| stage.say(*from, 0, message.clone()));
+/// Delivers each (sender, message) pair to member 0, in order.
+fn inject_all(stage: &mut Stage, messages: &[(usize, Message)]) {
+    messages.iter().for_each(|(from, message)| stage.inject(*from, 0, message.clone()));
 }
 
-/// A candidate of `term`, whose log is as long as anyone's, asks for a vote.
-fn asks(term: Term) -> Message {
+/// A vote request for `term`, from a candidate whose log is ahead of every member's.
+fn vote_request(term: Term) -> Message {
     Message::RequestVote(Request { term, end: End { term: 9, height: 999 }, handed_over: true })
 }
 
-/// For whom member 0 voted in a term, by what it says.
+/// The candidates to which member 0 has sent a vote in `term`.
 fn votes(stage: &Stage, term: Term) -> Vec<usize> {
     let granted = Message::VoteReply(Reply { term, granted: true });
     let mut votes: Vec<usize> =
@@ -28,26 +28,33 @@ fn votes(stage: &Stage, term: Term) -> Vec<usize> {
 }
 
 #[test]
-fn a_crash_at_any_record_of_an_election_frees_no_vote_that_was_given() {
-    let story = [(1, asks(1)), (2, asks(3)), (1, asks(2)), (3, asks(4)), (4, asks(4)), (4, asks(7))];
+fn a_crash_at_any_record_never_allows_a_second_vote_in_a_term() {
+    let story = [
+        (1, vote_request(1)),
+        (2, vote_request(3)),
+        (1, vote_request(2)),
+        (3, vote_request(4)),
+        (4, vote_request(4)),
+        (4, vote_request(7)),
+    ];
     let mut whole = Stage::raft(5, None);
-    say_each(&mut whole, &story);
+    inject_all(&mut whole, &story);
     let records = whole.disk(0).len();
     assert!(records >= 4);
-    for said in 0..=story.len() {
+    for delivered in 0..=story.len() {
         let mut stage = Stage::raft(5, None);
-        say_each(&mut stage, &story[..said]);
-        // All of what was said rests on these; the step after them writes some of its records, and says nothing.
+        inject_all(&mut stage, &story[..delivered]);
+        // The replies sent so far depend on these records. Later steps write more, but crash before replying.
         let held = stage.disk(0).len();
         for count in held..=records {
             let mut again = stage.clone();
-            say_each(&mut again, &story[said..]);
+            inject_all(&mut again, &story[delivered..]);
             again.pool.clone_from(&stage.pool);
             again.restart_with(0, count);
             for term in 1..=7 {
-                (1..5).for_each(|candidate| again.say(candidate, 0, asks(term)));
+                (1..5).for_each(|candidate| again.inject(candidate, 0, vote_request(term)));
                 let given = votes(&again, term);
-                assert!(given.len() <= 1, "{said} steps, {count} records: {given:?} in term {term}");
+                assert!(given.len() <= 1, "{delivered} steps, {count} records: {given:?} in term {term}");
             }
             assert_eq!(votes(&again, 7).len(), 1);
         }
@@ -55,24 +62,24 @@ fn a_crash_at_any_record_of_an_election_frees_no_vote_that_was_given() {
 }
 
 #[test]
-fn a_candidate_that_comes_back_has_voted_for_itself() {
+fn a_restarted_candidate_remembers_voting_for_itself() {
     let mut stage = Stage::raft(3, None);
-    stage.stand(0);
+    stage.start_pre_vote(0);
     stage.deliver(|letter| letter.is_pre_vote());
     assert_eq!(stage.term(0), 1);
     stage.restart(0);
     assert_eq!(stage.term(0), 1);
     stage.lose(|_| true);
-    say_each(&mut stage, &[(1, asks(1))]);
+    inject_all(&mut stage, &[(1, vote_request(1))]);
     assert!(votes(&stage, 1).is_empty());
 }
 
 #[test]
-fn a_crash_at_any_record_of_a_log_leaves_a_log_that_is_a_beginning_of_it() {
+fn a_crash_at_any_record_leaves_a_prefix_of_the_log() {
     let mut whole = Stage::raft(3, None);
     let setup = whole.setup(0).clone();
     let (old, new) = (entries(&setup, &base(), &[1, 1, 1, 1]), entries(&setup, &base(), &[2, 2]));
-    say_each(&mut whole, &[(1, append(1, root(), &old, 100)), (2, append(2, root(), &new, 101))]);
+    inject_all(&mut whole, &[(1, append(1, root(), &old, 100)), (2, append(2, root(), &new, 101))]);
     let records: Vec<Record> = whole.disk(0).iter().map(|(_, record)| record.clone()).collect();
     assert_eq!(records.len(), 8, "two ballots and six entries");
     assert_eq!(whole.decided(0).len(), 1);
@@ -84,33 +91,33 @@ fn a_crash_at_any_record_of_a_log_leaves_a_log_that_is_a_beginning_of_it() {
         let expected = if written > old.len() { written - old.len() } else { written };
         assert_eq!(stage.end(0), 100 + u64::try_from(expected).unwrap(), "after {count} records");
         assert!(stage.decided(0).is_empty(), "what is committed is learned again");
-        // Whatever it is, the leader brings it to its own.
-        say_each(&mut stage, &[(2, append(2, root(), &new, 102))]);
+        // Whichever records survived, the leader's append repairs the log.
+        inject_all(&mut stage, &[(2, append(2, root(), &new, 102))]);
         assert_eq!((stage.end(0), stage.decided(0).len()), (102, 2));
         assert!(!stage.has_forked());
     }
 }
 
 #[test]
-fn a_ballot_keeps_few_stable_blocks_on_disk_and_is_never_lost_with_them() {
+fn truncation_keeps_the_log_short_and_preserves_the_ballot() {
     let mut stage = Stage::raft(3, None);
     assert!(stage.elect(0, &[0, 1, 2]));
     for _ in 0..40 {
         stage.append(0, &[0, 1, 2]);
         let newest = stage.decided(0).last().unwrap().header.clone();
-        for place in [0, 1] {
-            stage.give(place, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
-            assert!(stage.disk(place).len() < 10, "{} records", stage.disk(place).len());
+        for member in [0, 1] {
+            stage.feed(member, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
+            assert!(stage.disk(member).len() < 10, "{} records", stage.disk(member).len());
         }
         let mut again = stage.clone();
         again.restart_from(0, &newest);
-        say_each(&mut again, &[(2, asks(1))]);
+        inject_all(&mut again, &[(2, vote_request(1))]);
         assert_eq!((again.term(0), votes(&again, 1)), (1, vec![]));
     }
 }
 
-/// A member alone, that has work, with its disk in the story's hands.
-fn alone() -> (Raft, Outputs<Raft>) {
+/// The engine of a single-member group, just after its election timeout. The test decides when records are durable.
+fn single_member() -> (Raft, Outputs<Raft>) {
     let (mut engine, opened) = Raft::open(setup::<Raft>(0, 1, Scheme::StandIn, 1), Vec::new());
     assert!(opened.timers.is_empty(), "without work it waits for nothing");
     let mut outputs = engine.step(Tick::default(), Input::Pending(true));
@@ -120,8 +127,8 @@ fn alone() -> (Raft, Outputs<Raft>) {
 }
 
 #[test]
-fn a_member_alone_leads_once_its_vote_is_on_disk() {
-    let (mut engine, outputs) = alone();
+fn a_single_member_leads_once_its_vote_is_on_disk() {
+    let (mut engine, outputs) = single_member();
     let [(seq, Record::Ballot(_))] = outputs.persist[..] else { panic!("a ballot: {outputs:?}") };
     assert!(outputs.want.is_none() && engine.status().leader.is_none());
     let outputs = engine.step(Tick::default(), Input::Durable(seq));
@@ -129,9 +136,9 @@ fn a_member_alone_leads_once_its_vote_is_on_disk() {
 }
 
 #[test]
-fn a_member_alone_decides_a_block_once_it_is_on_disk() {
-    // etcd, issue 14370: a cluster of one answered before its disk did.
-    let (mut engine, outputs) = alone();
+fn a_single_member_decides_a_block_once_it_is_on_disk() {
+    // etcd issue 14370: a single-node cluster acknowledged writes before they were durable.
+    let (mut engine, outputs) = single_member();
     let seq = outputs.persist[0].0;
     let turn = engine.step(Tick::default(), Input::Durable(seq)).want.unwrap();
     let draft = Draft { time_ms: turn.parent_time_ms + 1, payload: Payload::default() };
@@ -143,51 +150,51 @@ fn a_member_alone_decides_a_block_once_it_is_on_disk() {
     assert_eq!(outputs.decided.len(), 1);
 }
 
-/// A member hears what another one says.
-fn hears(engine: &mut Raft, from: u16, message: Message) -> Outputs<Raft> {
+/// Verifies a message from member `from`, and steps the engine with it.
+fn receive(engine: &mut Raft, from: u16, message: Message) -> Outputs<Raft> {
     let Setup { instance, committee, .. } = setup::<Raft>(0, 3, Scheme::StandIn, 1);
     let verified = Raft::verify(&instance, &committee, ValidatorIndex(from), message).unwrap();
     engine.step(Tick::default(), Input::Message(verified))
 }
 
-fn holds(height: Height) -> Message {
+fn matched(height: Height) -> Message {
     Message::Appended(Appended { term: 1, result: AppendResult::Matched(height) })
 }
 
-/// The leader of three, whose followers hold what it does, at its first turn.
+/// A newly elected leader of three, whose followers' logs match its own, and its first request for a payload.
 fn leader_of_three() -> (Raft, Turn) {
     let mut engine = Raft::open(setup::<Raft>(0, 3, Scheme::StandIn, 1), Vec::new()).0;
     let (timer, wait) = engine.step(Tick::default(), Input::Pending(true)).timers.remove(0);
     assert!(engine.step(Tick(wait), Input::Timeout(timer)).persist.is_empty(), "it asks before it stands");
     let granted = Reply { term: 1, granted: true };
-    let outputs = hears(&mut engine, 1, Message::PreVoteReply(granted));
+    let outputs = receive(&mut engine, 1, Message::PreVoteReply(granted));
     let [(ballot, Record::Ballot(_))] = outputs.persist[..] else { panic!("a ballot: {outputs:?}") };
     for other in [1, 2] {
-        let outputs = hears(&mut engine, other, Message::VoteReply(granted));
+        let outputs = receive(&mut engine, other, Message::VoteReply(granted));
         assert!(outputs.want.is_none(), "it would not know after a crash that it led this term");
     }
     let turn = engine.step(Tick::default(), Input::Durable(ballot)).want.unwrap();
     for other in [1, 2] {
-        assert!(hears(&mut engine, other, holds(100)).decided.is_empty());
+        assert!(receive(&mut engine, other, matched(100)).decided.is_empty());
     }
     (engine, turn)
 }
 
-/// It makes an empty block.
-fn makes(engine: &mut Raft, turn: Turn) -> Outputs<Raft> {
+/// Makes the leader propose an empty block.
+fn propose(engine: &mut Raft, turn: Turn) -> Outputs<Raft> {
     let draft = Draft { time_ms: turn.parent_time_ms + 1, payload: Payload::default() };
     engine.step(Tick::default(), Input::Payload(turn, draft))
 }
 
 #[test]
-fn a_leader_writes_its_entry_while_followers_do_and_counts_it_once_it_is_written() {
+fn a_leader_replicates_before_its_fsync_but_counts_itself_only_after() {
     let (mut engine, turn) = leader_of_three();
-    let outputs = makes(&mut engine, turn);
+    let outputs = propose(&mut engine, turn);
     let [(entry, Record::Entry(_))] = outputs.persist[..] else { panic!("an entry: {outputs:?}") };
     let appends: Vec<&Append> =
         outputs.at_once.iter().filter_map(|(_, message)| append_in(message)).collect();
     assert!(appends.len() == 2 && appends.iter().all(|append| append.entries.len() == 1));
-    assert!(hears(&mut engine, 1, holds(101)).decided.is_empty(), "one of three holds it");
+    assert!(receive(&mut engine, 1, matched(101)).decided.is_empty(), "one of three holds it");
     assert_eq!(engine.step(Tick::default(), Input::Durable(entry)).decided.len(), 1);
 }
 
@@ -196,12 +203,12 @@ fn a_leader_whose_disk_hangs_falls_silent() {
     let (mut engine, turn) = leader_of_three();
     let mut turn = Some(turn);
     for height in 101..=100 + IN_FLIGHT {
-        let outputs = makes(&mut engine, turn.take().unwrap());
+        let outputs = propose(&mut engine, turn.take().unwrap());
         assert_eq!(outputs.at_once.is_empty(), height == 100 + IN_FLIGHT, "{height}");
         turn = outputs.want;
-        // The others need it for none of their blocks.
+        // The two followers form a quorum, so blocks commit without the leader's disk.
         for other in [1, 2] {
-            turn = hears(&mut engine, other, holds(height)).want.or(turn);
+            turn = receive(&mut engine, other, matched(height)).want.or(turn);
         }
         assert_eq!(engine.status().decided, height);
     }

@@ -1,5 +1,5 @@
-//! What Raft's members refuse before any state sees it: they trust each other not to lie, and yet nothing that one says by
-//! mistake may harm another.
+//! Raft's message verification. Members are assumed honest, but a malformed message must still be rejected before it
+//! can affect any state.
 
 use crate::common::raft::{Stage, append, entries, point, root};
 use crate::common::{base, instance};
@@ -8,7 +8,7 @@ use witan_consensus::engine::Rejected;
 use witan_consensus::raft::{AppendResult, Appended, End, Message, Point, Reply, Request, Term};
 use witan_types::{Block, ChainId, Epoch, GroupId, Hash, Header, ValidatorIndex};
 
-/// Why 0 refuses what 1 says.
+/// The reason, if any, for which member 0 rejects `message` from member 1.
 fn refusal(message: Message) -> Option<Rejected> {
     Stage::raft(3, None).verify(1, 0, message).err()
 }
@@ -17,19 +17,19 @@ fn log(terms: &[Term]) -> Vec<Arc<Block>> {
     entries(Stage::raft(3, None).setup(0), &base(), terms)
 }
 
-/// The block under another header.
-fn with(block: &Block, change: impl Fn(&mut Header)) -> Arc<Block> {
+/// A copy of `block` with `change` applied to its header.
+fn with_header(block: &Block, change: impl Fn(&mut Header)) -> Arc<Block> {
     let mut header = block.header.clone();
     change(&mut header);
     Arc::new(Block { header, payload: block.payload.clone() })
 }
 
-fn is_no_log(message: Message) -> bool {
+fn is_broken_log(message: Message) -> bool {
     refusal(message) == Some(Rejected::Inconsistent("entries that do not form a contiguous log"))
 }
 
 #[test]
-fn what_a_leader_says_is_accepted() {
+fn well_formed_appends_are_accepted() {
     assert_eq!(refusal(append(1, root(), &[], 100)), None);
     assert_eq!(refusal(append(3, root(), &log(&[1, 1, 2, 3]), 102)), None);
     let all = log(&[1, 1, 2]);
@@ -37,22 +37,25 @@ fn what_a_leader_says_is_accepted() {
 }
 
 #[test]
-fn entries_that_are_no_log_are_refused() {
+fn non_contiguous_entries_are_refused() {
     let all = log(&[1, 2, 2]);
-    assert!(is_no_log(append(2, root(), &all[1..], 100)), "a gap below");
-    assert!(is_no_log(append(2, root(), &[Arc::clone(&all[0]), Arc::clone(&all[2])], 100)), "a gap between");
-    assert!(is_no_log(append(2, root(), &[Arc::clone(&all[1]), Arc::clone(&all[0])], 100)), "no order");
-    let stranger = with(&all[1], |header| header.parent.0 = Hash([9; 32]));
-    assert!(is_no_log(append(2, root(), &[Arc::clone(&all[0]), stranger], 100)), "another's child");
-    assert!(is_no_log(append(2, root(), &log(&[2, 1]), 100)), "terms that fall");
+    assert!(is_broken_log(append(2, root(), &all[1..], 100)), "a gap below");
+    assert!(
+        is_broken_log(append(2, root(), &[Arc::clone(&all[0]), Arc::clone(&all[2])], 100)),
+        "a gap between"
+    );
+    assert!(is_broken_log(append(2, root(), &[Arc::clone(&all[1]), Arc::clone(&all[0])], 100)), "no order");
+    let orphan = with_header(&all[1], |header| header.parent.0 = Hash([9; 32]));
+    assert!(is_broken_log(append(2, root(), &[Arc::clone(&all[0]), orphan], 100)), "another's child");
+    assert!(is_broken_log(append(2, root(), &log(&[2, 1]), 100)), "terms that fall");
     let late = Point { term: 3, ..root() };
-    assert!(is_no_log(append(3, late, &log(&[2]), 100)), "a term below the one before");
+    assert!(is_broken_log(append(3, late, &log(&[2]), 100)), "a term below the one before");
     let highest = Point { height: u64::MAX, ..root() };
-    assert!(is_no_log(append(3, highest, &log(&[2]), 100)), "no height follows the highest");
+    assert!(is_broken_log(append(3, highest, &log(&[2]), 100)), "no height follows the highest");
 }
 
 #[test]
-fn terms_that_nobody_leads_are_refused() {
+fn invalid_terms_are_refused() {
     let no_term = Some(Rejected::Inconsistent("an invalid term"));
     let request = |term| Request { term, end: End::default(), handed_over: false };
     for term in [0, (1 << 62) + 1, u64::MAX] {
@@ -78,12 +81,12 @@ fn blocks_of_another_chain_or_with_another_payload_are_refused() {
         |header| header.height = 0,
     ];
     for change in changes {
-        assert!(refusal(append(1, root(), &[with(block, change)], 100)).is_some());
+        assert!(refusal(append(1, root(), &[with_header(block, change)], 100)).is_some());
     }
 }
 
 #[test]
-fn strangers_are_refused_whatever_they_say() {
+fn all_messages_from_non_members_are_refused() {
     let stage = Stage::raft(3, None);
     let appended = Appended { term: 1, result: AppendResult::Matched(100) };
     let request = Request { term: 1, end: End::default(), handed_over: false };

@@ -1,4 +1,4 @@
-//! Raft, told as stories: who says what to whom, and what must come of it. Many are others' bugs.
+//! Directed tests of Raft, message by message. Many reproduce bugs found in other implementations.
 
 use crate::common::raft::{Stage, append, entries, point, root};
 use crate::common::stage::{Drafts, Letter, ids, shuffle};
@@ -9,7 +9,7 @@ use witan_types::{Height, Scheme, ValidatorIndex};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// 0 leads term 1, everyone has heard it, and nothing is on its way.
+/// Three members that all know member 0 as the leader of term 1, with no messages in flight.
 fn led_by_zero() -> Stage {
     let mut stage = Stage::raft(3, None);
     assert!(stage.elect(0, &[1, 2]));
@@ -17,56 +17,55 @@ fn led_by_zero() -> Stage {
     stage
 }
 
-/// A leader is heard for a while: what was lost on the way to a follower is asked for and sent again.
-fn beat(stage: &mut Stage, leader: usize) {
+/// Runs four heartbeats, so that the leader detects and retransmits lost entries.
+fn run_heartbeats(stage: &mut Stage, leader: usize) {
     for _ in 0..4 {
-        stage.say_present(leader);
+        stage.heartbeat(leader);
         stage.replicate(&ALL);
     }
 }
 
-fn says(stage: &Stage, from: usize, matches: impl Fn(&Letter<Message>) -> bool) -> bool {
+fn has_sent(stage: &Stage, from: usize, matches: impl Fn(&Letter<Message>) -> bool) -> bool {
     stage.pool.iter().any(|letter| letter.from == from && matches(letter))
 }
 
-/// Everyone's log equals that of 0, and so does what everyone decided.
+/// Asserts that all members have the same log and the same decided blocks.
 fn assert_agreed(stage: &Stage) {
-    for place in ALL {
-        assert_eq!(ids(stage.decided(place)), ids(stage.decided(0)));
-        assert_eq!(ids(&stage.entries(place)), ids(&stage.entries(0)));
+    for member in ALL {
+        assert_eq!(ids(stage.decided(member)), ids(stage.decided(0)));
+        assert_eq!(ids(&stage.entries(member)), ids(&stage.entries(0)));
     }
     assert!(!stage.has_forked());
 }
 
-/// A candidate asks for a vote.
-fn asks(term: Term, end: End, handed_over: bool) -> Message {
+fn vote_request(term: Term, end: End, handed_over: bool) -> Message {
     Message::RequestVote(Request { term, end, handed_over })
 }
 
 /// Whether `from` grants its vote in this term.
 fn grants(stage: &Stage, from: usize, term: Term) -> bool {
     let granted = Message::VoteReply(Reply { term, granted: true });
-    says(stage, from, |letter| letter.message == granted)
+    has_sent(stage, from, |letter| letter.message == granted)
 }
 
 #[test]
 fn a_first_leader_is_elected_fast_and_starts_its_term_with_a_block_at_once() {
     let mut stage = Stage::raft(3, None);
-    let waits = ALL.map(|place| stage.timers(place)[0].1);
+    let waits = ALL.map(|member| stage.timers(member)[0].1);
     assert_eq!(waits.iter().filter(|wait| **wait < BASE_TIMEOUT / 2).count(), 1, "one goes ahead: {waits:?}");
-    let first = ALL.into_iter().min_by_key(|place| waits[*place]).unwrap();
+    let first = ALL.into_iter().min_by_key(|member| waits[*member]).unwrap();
     stage.fire_timers(first);
     stage.deliver(|letter| letter.is_pre_vote() || letter.is_vote());
     assert!(stage.leads(first) && stage.term(first) == 1);
     let turn = stage.wanted(first).expect("it wants a block").clone();
     assert_eq!((turn.height, turn.tag, turn.at_once), (101, 1, true));
     stage.append(first, &ALL);
-    assert!(ALL.iter().all(|place| stage.decided(*place).len() == 1));
+    assert!(ALL.iter().all(|member| stage.decided(*member).len() == 1));
     assert!(!stage.wanted(first).expect("it wants the next").at_once);
 }
 
 #[test]
-fn a_leader_has_a_few_blocks_under_way_and_no_more() {
+fn a_leader_limits_its_blocks_in_flight() {
     let mut stage = led_by_zero();
     for _ in 0..10 {
         stage.draft(0);
@@ -83,18 +82,18 @@ fn a_leader_has_a_few_blocks_under_way_and_no_more() {
 }
 
 #[test]
-fn a_log_that_differs_is_searched_term_by_term_and_replaced() {
+fn a_conflicting_log_is_probed_term_by_term_and_replaced() {
     let mut stage = Stage::raft(3, None);
     let setup = stage.setup(0).clone();
     let shared = entries(&setup, &base(), &[1]);
-    // 2 followed leaders of terms 1, 2 and 3, which nobody else heard of.
+    // Member 2 has entries of terms 2 and 3 that no other member has.
     let stray = entries(&setup, &shared[0].header, &[2, 2, 2, 2, 3, 3, 3, 3]);
-    stage.say(1, 2, append(1, root(), &shared, 100));
-    stage.say(1, 2, append(3, point(&shared[0]), &stray, 100));
-    // 0 has others of terms 1 and 4.
+    stage.inject(1, 2, append(1, root(), &shared, 100));
+    stage.inject(1, 2, append(3, point(&shared[0]), &stray, 100));
+    // Member 0 has conflicting entries of terms 1 and 4.
     let kept = entries(&setup, &shared[0].header, &[1, 1, 1, 4, 4, 4, 4, 4, 4, 4]);
-    stage.say(1, 0, append(1, root(), &shared, 100));
-    stage.say(1, 0, append(4, point(&shared[0]), &kept, 100));
+    stage.inject(1, 0, append(1, root(), &shared, 100));
+    stage.inject(1, 0, append(4, point(&shared[0]), &kept, 100));
     assert_eq!((stage.end(0), stage.end(2)), (111, 109));
     assert!(stage.elect(0, &[1]));
     stage.append(0, &[0, 2]);
@@ -104,40 +103,40 @@ fn a_log_that_differs_is_searched_term_by_term_and_replaced() {
 }
 
 #[test]
-fn a_search_takes_no_more_questions_than_there_are_terms() {
+fn backtracking_takes_at_most_one_probe_per_term() {
     let mut stage = Stage::raft(3, None);
     let setup = stage.setup(0).clone();
     let stray = entries(&setup, &base(), &[1, 1, 1, 1, 1, 3, 3, 3, 3, 3]);
     let kept = entries(&setup, &base(), &[2, 2, 2, 2, 2, 4, 4, 4, 4, 4]);
-    stage.say(1, 2, append(3, root(), &stray, 100));
-    stage.say(1, 0, append(4, root(), &kept, 100));
+    stage.inject(1, 2, append(3, root(), &stray, 100));
+    stage.inject(1, 0, append(4, root(), &kept, 100));
     assert!(stage.elect(0, &[1]));
     let mut conflicts = 0;
     while let Some(at) = stage.pool.iter().position(|letter| letter.is_between(&[0, 2])) {
         let letter = stage.pool.remove(at);
         conflicts += usize::from(letter.is_conflict());
-        stage.say(letter.from, letter.to, letter.message);
+        stage.inject(letter.from, letter.to, letter.message);
     }
     assert!((1..=4).contains(&conflicts), "{conflicts}");
     assert_eq!(ids(&stage.entries(0)), ids(&stage.entries(2)));
 }
 
 #[test]
-fn a_second_answer_to_one_question_does_not_lead_the_search_too_far_down() {
+fn a_duplicate_conflict_reply_does_not_backtrack_too_far() {
     for stray in [&[1, 1][..], &[]] {
         let mut stage = Stage::raft(3, None);
         let setup = stage.setup(0).clone();
-        stage.say(1, 2, append(1, root(), &entries(&setup, &base(), stray), 100));
-        stage.say(1, 0, append(2, root(), &entries(&setup, &base(), &[2, 2]), 100));
+        stage.inject(1, 2, append(1, root(), &entries(&setup, &base(), stray), 100));
+        stage.inject(1, 0, append(2, root(), &entries(&setup, &base(), &[2, 2]), 100));
         assert!(stage.elect(0, &[1]));
-        // Two heartbeats ask the same before either is answered.
-        stage.say_present(0);
+        // The leader sends the same probe twice before either is answered.
+        stage.heartbeat(0);
         stage.deliver(|letter| letter.to == 2 && letter.is_append());
         assert_eq!(stage.pool.iter().filter(|letter| letter.is_conflict()).count(), 2);
         while let Some(at) = stage.pool.iter().position(|letter| letter.is_between(&[0, 2])) {
             let letter = stage.pool.remove(at);
             assert!(!matches!(letter.message, Message::Gone(_)), "0 has all that 2 lacks");
-            stage.say(letter.from, letter.to, letter.message);
+            stage.inject(letter.from, letter.to, letter.message);
         }
         assert_eq!(ids(&stage.entries(0)), ids(&stage.entries(2)));
     }
@@ -152,51 +151,51 @@ fn a_leader_that_hears_no_quorum_steps_down_and_its_tail_is_replaced() {
     stage.lose(|_| true);
     assert!(stage.leads(0));
     stage.now += BASE_TIMEOUT * 2;
-    stage.say_present(0);
+    stage.heartbeat(0);
     stage.draft(0);
     assert!(!stage.leads(0) && stage.end(0) == 103, "it makes no more blocks");
     assert!(stage.elect(1, &[2]));
     stage.append(1, &[1, 2]);
     assert_eq!((stage.end(0), stage.decided(1).len()), (103, 1));
-    // The old leader hears of the new one.
-    stage.say_present(1);
+    // The old leader receives the new leader's heartbeat.
+    stage.heartbeat(1);
     stage.append(1, &ALL);
     assert_eq!(stage.decided(0).len(), 2);
     assert_agreed(&stage);
 }
 
 #[test]
-fn a_leader_that_one_other_answers_stays() {
+fn a_leader_with_replies_from_a_quorum_does_not_step_down() {
     let mut stage = led_by_zero();
     for _ in 0..20 {
         stage.now += BASE_TIMEOUT / 4;
-        stage.say_present(0);
+        stage.heartbeat(0);
         stage.replicate(&[0, 1]);
     }
     assert!(stage.leads(0) && stage.term(1) == 1);
 }
 
 #[test]
-fn a_member_that_comes_back_without_news_does_not_disturb_a_leader_that_is_heard() {
+fn a_restarted_member_does_not_disrupt_an_active_leader() {
     let mut stage = led_by_zero();
     stage.append(0, &ALL);
     stage.restart(2);
     stage.fire_timers(2);
-    assert!(says(&stage, 2, Letter::is_pre_vote), "it knows of no leader, and asks");
+    assert!(has_sent(&stage, 2, Letter::is_pre_vote), "it knows of no leader, and asks");
     stage.deliver(|_| true);
-    assert!(stage.leads(0) && ALL.iter().all(|place| stage.term(*place) == 1));
+    assert!(stage.leads(0) && ALL.iter().all(|member| stage.term(*member) == 1));
     assert_eq!(stage.status(2).leader, Some(ValidatorIndex(0)), "the leader says that it is there");
 }
 
 #[test]
-fn a_candidate_of_a_later_term_does_not_end_the_term_of_a_leader_that_is_heard() {
+fn a_vote_request_of_a_later_term_is_ignored_while_the_leader_is_active() {
     let mut stage = led_by_zero();
-    stage.say(2, 1, asks(9, End { term: 8, height: 300 }, false));
+    stage.inject(2, 1, vote_request(9, End { term: 8, height: 300 }, false));
     assert_eq!(stage.term(1), 1);
     assert!(stage.pool.is_empty(), "it is not even answered");
-    // A while later nobody is heard.
+    // After a timeout without contact from the leader, the same request is granted.
     stage.now += BASE_TIMEOUT;
-    stage.say(2, 1, asks(9, End { term: 8, height: 300 }, false));
+    stage.inject(2, 1, vote_request(9, End { term: 8, height: 300 }, false));
     assert!(grants(&stage, 1, 9));
 }
 
@@ -206,7 +205,7 @@ fn a_member_that_is_cut_off_does_not_raise_its_term() {
     let mut asked = 0;
     for _ in 0..100 {
         stage.now += BASE_TIMEOUT;
-        stage.say_present(0);
+        stage.heartbeat(0);
         stage.fire_timers(2);
         asked += stage.pool.iter().filter(|letter| letter.is_pre_vote()).count();
         stage.replicate(&[0, 1]);
@@ -215,9 +214,9 @@ fn a_member_that_is_cut_off_does_not_raise_its_term() {
     assert_eq!(stage.term(2), 1);
     let waits: Vec<_> = stage.timers(2).iter().map(|(_, wait)| *wait).collect();
     assert!(waits.iter().all(|wait| *wait <= BASE_TIMEOUT * 2), "it asks as often as at first: {waits:?}");
-    // So it is no trouble when it is back.
+    // The member's term is unchanged, so it does not depose the leader when it reconnects.
     stage.append(0, &[0, 1]);
-    beat(&mut stage, 0);
+    run_heartbeats(&mut stage, 0);
     assert!(stage.leads(0) && stage.term(0) == 1);
     assert_agreed(&stage);
 }
@@ -225,53 +224,53 @@ fn a_member_that_is_cut_off_does_not_raise_its_term() {
 #[test]
 fn a_split_vote_is_resolved_in_a_later_term() {
     let mut stage = Stage::raft(4, None);
-    // 0 and 1 stand at once; 2 votes for the one and 3 for the other.
-    for (place, other) in [(0, 1), (1, 0)] {
-        stage.fire_timers(place);
-        stage.fire_timers(place);
+    // Members 0 and 1 campaign at the same time. Member 2 votes for 0, and member 3 for 1.
+    for (member, other) in [(0, 1), (1, 0)] {
+        stage.fire_timers(member);
+        stage.fire_timers(member);
         stage.deliver(|letter| letter.is_pre_vote() && letter.to != other && letter.from != other);
     }
     stage.deliver(|letter| letter.is_vote() && letter.is_between(&[0, 2]));
     stage.deliver(|letter| letter.is_vote() && letter.is_between(&[1, 3]));
     stage.deliver(|letter| letter.is_vote());
-    assert!((0..4).all(|place| stage.term(place) == 1 && !stage.leads(place)));
+    assert!((0..4).all(|member| stage.term(member) == 1 && !stage.leads(member)));
     assert!(stage.elect(1, &[0, 2, 3]));
     assert_eq!(stage.term(1), 2);
     stage.append(1, &[0, 1, 2, 3]);
-    assert!((0..4).all(|place| stage.decided(place).len() == 1));
+    assert!((0..4).all(|member| stage.decided(member).len() == 1));
 }
 
 #[test]
-fn a_leader_that_leaves_makes_the_furthest_follower_leader_without_a_time_out() {
+fn a_stopping_leader_hands_over_to_the_most_up_to_date_follower() {
     let mut stage = led_by_zero();
     stage.append(0, &[0, 1]);
-    stage.give(0, Input::Leaving);
-    let heirs: Vec<usize> = stage.pool.iter().map(|letter| letter.to).collect();
-    assert_eq!(heirs, [1], "2 lacks a block");
-    // No time passes, and 2 has just heard 0.
+    stage.feed(0, Input::Leaving);
+    let successors: Vec<usize> = stage.pool.iter().map(|letter| letter.to).collect();
+    assert_eq!(successors, [1], "2 lacks a block");
+    // The election succeeds at once, although member 2 has just heard from the old leader.
     stage.deliver(|letter| !letter.is_replication());
     assert!(stage.leads(1) && stage.term(1) == 2);
     stage.append(1, &[1, 2]);
     assert_eq!(stage.decided(2).len(), 2);
-    // Whoever does not lead has nothing to hand over.
-    stage.give(2, Input::Leaving);
+    // A follower that shuts down sends no leadership transfer.
+    stage.feed(2, Input::Leaving);
     assert!(stage.pool.is_empty());
 }
 
 #[test]
-fn a_member_that_lost_its_disk_is_not_asked_without_end() {
+fn a_member_that_lost_its_disk_is_not_probed_endlessly() {
     let mut stage = led_by_zero();
     (0..3).for_each(|_| stage.append(0, &ALL));
     assert_eq!(stage.end(2), 103);
     stage.restart_with(2, 0);
-    // It can't be helped before the next term: the leader goes on with the other, and asks it no more than each heartbeat.
+    // Member 2 cannot be repaired before the next term. The leader continues, and probes it only on heartbeats.
     for _ in 0..10 {
-        stage.say_present(0);
+        stage.heartbeat(0);
         let mut conflicts = 0;
         while let Some(at) = stage.pool.iter().position(Letter::is_replication) {
             let letter = stage.pool.remove(at);
             conflicts += usize::from(letter.is_conflict());
-            stage.say(letter.from, letter.to, letter.message);
+            stage.inject(letter.from, letter.to, letter.message);
             assert!(conflicts < 3, "a conversation without end");
         }
     }
@@ -280,18 +279,18 @@ fn a_member_that_lost_its_disk_is_not_asked_without_end() {
 }
 
 #[test]
-fn a_follower_that_needs_what_is_truncated_asks_for_sealed_blocks_and_goes_on_from_there() {
+fn a_follower_that_needs_truncated_entries_catches_up_from_sealed_blocks() {
     let mut stage = led_by_zero();
     (0..4_120).for_each(|_| stage.append(0, &[0, 1]));
     let newest = stage.decided(0).last().unwrap().header.clone();
-    [0, 1].iter().for_each(|place| stage.give(*place, Input::Stable(sealed(&newest, 3, Scheme::StandIn))));
-    beat(&mut stage, 0);
+    [0, 1].iter().for_each(|member| stage.feed(*member, Input::Stable(sealed(&newest, 3, Scheme::StandIn))));
+    run_heartbeats(&mut stage, 0);
     let needed = stage.behind(2).expect("it is behind");
     assert!(needed > 100 && needed < newest.height && stage.decided(2).is_empty());
-    // It fetches sealed blocks, and meets the log.
-    stage.give(2, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
+    // Member 2 fetches sealed blocks, after which normal replication resumes.
+    stage.feed(2, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
     stage.now += BASE_TIMEOUT;
-    beat(&mut stage, 0);
+    run_heartbeats(&mut stage, 0);
     stage.append(0, &ALL);
     let decided: Vec<Height> = stage.decided(2).iter().map(|block| block.header.height).collect();
     assert_eq!(decided, [newest.height + 1]);
@@ -299,42 +298,43 @@ fn a_follower_that_needs_what_is_truncated_asks_for_sealed_blocks_and_goes_on_fr
 }
 
 #[test]
-fn a_leader_that_gets_sealed_blocks_of_a_later_term_leads_no_more() {
+fn a_leader_steps_down_on_a_sealed_block_of_a_later_term() {
     let mut stage = led_by_zero();
     let later = entries(&stage.setup(0).clone(), &base(), &[1, 3]);
-    stage.give(0, Input::Stable(sealed(&later[1].header, 3, Scheme::StandIn)));
+    stage.feed(0, Input::Stable(sealed(&later[1].header, 3, Scheme::StandIn)));
     assert_eq!((stage.leads(0), stage.term(0)), (false, 3));
     stage.draft(0);
-    assert!(!says(&stage, 0, |letter| letter.has_entries()), "what it asked a payload for is no more");
+    assert!(!has_sent(&stage, 0, |letter| letter.has_entries()), "what it asked a payload for is no more");
 }
 
 #[test]
-fn a_leader_whose_log_sealed_blocks_replace_leads_no_more_though_they_are_of_an_earlier_term() {
+fn a_leader_steps_down_on_a_conflicting_sealed_block_of_an_earlier_term() {
     let mut stage = Stage::raft(3, None);
-    // 0 has two blocks of term 1, 2 has another at the first height, and 1 takes those of 0 in term 3.
+    // Member 0 appends two blocks in term 1, and member 2 a conflicting block in term 2. In term 3, member 0 replicates
+    // its blocks to member 1.
     assert!(stage.elect(0, &[1]));
     (0..2).for_each(|_| assert!(stage.draft(0)));
     assert!(stage.elect(2, &[1]) && stage.draft(2));
     assert!(stage.elect(0, &[1]));
     stage.replicate(&[0, 1]);
-    // In term 4 the block of 2 replaces them. 0 hears of it by its seal alone.
+    // In term 4, member 2's block replaces them. Member 0 learns of this only from the sealed block.
     assert!(stage.elect(2, &[1]));
     stage.append(2, &[1, 2]);
     let first = stage.decided(2)[0].header.clone();
-    stage.give(0, Input::Stable(sealed(&first, 3, Scheme::StandIn)));
+    stage.feed(0, Input::Stable(sealed(&first, 3, Scheme::StandIn)));
     stage.draft(0);
     assert!(!stage.leads(0) && !stage.has_forked(), "1 no longer holds what it acknowledged");
 }
 
-/// Sealed blocks come in rounds that take longer than a leader under load needs for as many blocks: whoever once had to fetch them
-/// would always have to.
+/// Fetching sealed blocks is slower than a leader under load produces them, so a follower that had to fetch them would
+/// never catch up.
 #[test]
-fn a_follower_that_was_slow_finds_what_it_needs_in_the_log_though_it_is_stable() {
+fn a_slow_follower_gets_recent_stable_entries_from_the_leaders_log() {
     let mut stage = led_by_zero();
     (0..1_000).for_each(|_| stage.append(0, &[0, 1]));
     let newest = stage.decided(0).last().unwrap().header.clone();
-    [0, 1].iter().for_each(|place| stage.give(*place, Input::Stable(sealed(&newest, 3, Scheme::StandIn))));
-    beat(&mut stage, 0);
+    [0, 1].iter().for_each(|member| stage.feed(*member, Input::Stable(sealed(&newest, 3, Scheme::StandIn))));
+    run_heartbeats(&mut stage, 0);
     stage.append(0, &ALL);
     assert_eq!((stage.behind(2), stage.decided(2).len()), (None, 1_001));
 }
@@ -344,22 +344,22 @@ fn repeated_and_late_appends_change_nothing() {
     let mut stage = led_by_zero();
     let setup = stage.setup(0).clone();
     let all = entries(&setup, &base(), &[1, 1, 1, 1]);
-    stage.say(0, 2, append(1, root(), &all, 100));
+    stage.inject(0, 2, append(1, root(), &all, 100));
     let before = stage.disk(2).to_vec();
-    // What is shorter is no reason to drop what follows: it may only be late.
+    // A shorter append may just be delayed, so it must not truncate the log.
     for late in [&all[..1], &all[..0], &all[..3], &all[..]] {
-        stage.say(0, 2, append(1, root(), late, 100));
+        stage.inject(0, 2, append(1, root(), late, 100));
     }
-    stage.say(0, 2, append(1, point(&all[0]), &all[1..3], 100));
+    stage.inject(0, 2, append(1, point(&all[0]), &all[1..3], 100));
     assert_eq!((stage.end(2), stage.disk(2)), (104, &before[..]));
-    // Nor does an old commit height take anything back.
-    stage.say(0, 2, append(1, root(), &all, 103));
-    stage.say(0, 2, append(1, root(), &all, 101));
+    // An outdated commit index does not lower the follower's.
+    stage.inject(0, 2, append(1, root(), &all, 103));
+    stage.inject(0, 2, append(1, root(), &all, 101));
     assert_eq!((stage.status(2).decided, stage.decided(2).len()), (103, 3));
 }
 
 #[test]
-fn messages_in_any_order_some_twice_bring_everyone_the_same_log() {
+fn logs_converge_despite_reordered_and_duplicated_messages() {
     for seed in 0..50 {
         let mut stage = led_by_zero();
         stage.drafts = Drafts::AtOnce;
@@ -368,68 +368,68 @@ fn messages_in_any_order_some_twice_bring_everyone_the_same_log() {
         for _ in 0..600 {
             shuffle(&mut stage.pool, &mut choices);
             let Some(letter) = stage.pool.pop() else {
-                stage.say_present(0);
+                stage.heartbeat(0);
                 continue;
             };
             if choices.once_in(5) {
                 stage.pool.push(letter.clone());
             }
-            stage.say(letter.from, letter.to, letter.message);
+            stage.inject(letter.from, letter.to, letter.message);
         }
         stage.drafts = Drafts::WhenTold;
-        beat(&mut stage, 0);
+        run_heartbeats(&mut stage, 0);
         assert!(stage.leads(0) && stage.decided(0).len() > 20, "{}", stage.decided(0).len());
         assert_agreed(&stage);
     }
 }
 
 #[test]
-fn what_is_committed_is_not_judged_again_and_the_rest_waits_for_the_ledger() {
+fn only_uncommitted_entries_wait_for_validation() {
     let mut stage = led_by_zero();
     stage.verdict = None;
     let setup = stage.setup(0).clone();
     let all = entries(&setup, &base(), &[1, 1, 1, 1]);
-    stage.say(0, 2, append(1, root(), &all, 102));
+    stage.inject(0, 2, append(1, root(), &all, 102));
     assert_eq!((stage.end(2), stage.decided(2).len()), (102, 2));
     assert_eq!(stage.asked(2), [all[2].id(), all[3].id()], "of the committed ones nobody asks");
-    assert!(!says(&stage, 2, |letter| letter.is_matched(103)));
-    // Once approved, oldest first, they are on disk and acknowledged.
-    stage.give(2, Input::Validated(all[3].id(), Verdict::Valid));
+    assert!(!has_sent(&stage, 2, |letter| letter.is_matched(103)));
+    // Entries are written and acknowledged in log order, whatever the order of validation.
+    stage.feed(2, Input::Validated(all[3].id(), Verdict::Valid));
     assert_eq!(stage.end(2), 102);
-    stage.give(2, Input::Validated(all[2].id(), Verdict::Valid));
-    assert!(stage.end(2) == 104 && says(&stage, 2, |letter| letter.is_matched(104)));
-    // Sent again, they are not judged again.
-    stage.say(0, 2, append(1, root(), &all, 102));
+    stage.feed(2, Input::Validated(all[2].id(), Verdict::Valid));
+    assert!(stage.end(2) == 104 && has_sent(&stage, 2, |letter| letter.is_matched(104)));
+    // Retransmitted entries are not validated again.
+    stage.inject(0, 2, append(1, root(), &all, 102));
     assert_eq!(stage.asked(2).len(), 2);
 }
 
 #[test]
-fn what_the_ledger_refuses_is_not_taken_until_it_is_committed() {
+fn entries_that_fail_validation_are_appended_only_once_committed() {
     let mut stage = led_by_zero();
     stage.verdict = Some(Verdict::Never);
     let setup = stage.setup(0).clone();
     let all = entries(&setup, &base(), &[1, 1]);
-    stage.say(0, 2, append(1, root(), &all, 100));
-    assert!(stage.end(2) == 100 && !says(&stage, 2, |letter| letter.is_matched(101)));
-    // A quorum of others thinks otherwise: then so it is.
-    stage.say(0, 2, append(1, root(), &all, 102));
+    stage.inject(0, 2, append(1, root(), &all, 100));
+    assert!(stage.end(2) == 100 && !has_sent(&stage, 2, |letter| letter.is_matched(101)));
+    // Once a quorum has committed the entries, the follower accepts them despite its own verdict.
+    stage.inject(0, 2, append(1, root(), &all, 102));
     assert_eq!(ids(stage.decided(2)), ids(&all));
 }
 
 #[test]
-fn a_follower_takes_for_committed_only_what_it_knows_to_be_the_leaders() {
+fn a_follower_commits_only_entries_known_to_match_the_leaders() {
     let mut stage = led_by_zero();
     let setup = stage.setup(0).clone();
     let all = entries(&setup, &base(), &[1, 1, 1]);
-    stage.say(0, 2, append(1, root(), &all, 100));
-    stage.say(1, 2, append(2, point(&all[0]), &[], 103));
+    stage.inject(0, 2, append(1, root(), &all, 100));
+    stage.inject(1, 2, append(2, point(&all[0]), &[], 103));
     assert_eq!(stage.status(2).decided, 101, "what follows may not be in the log of 1");
-    stage.say(1, 2, append(2, point(&all[2]), &[], 103));
+    stage.inject(1, 2, append(2, point(&all[2]), &[], 103));
     assert_eq!(stage.status(2).decided, 103);
 }
 
 #[test]
-fn a_leader_of_an_older_term_is_told_that_it_is_over() {
+fn a_stale_leader_steps_down_when_its_append_is_rejected() {
     let mut stage = led_by_zero();
     stage.draft(0);
     let old: Vec<Letter<Message>> = stage.pool.drain(..).filter(|letter| letter.to == 2).collect();
@@ -437,7 +437,7 @@ fn a_leader_of_an_older_term_is_told_that_it_is_over() {
     stage.lose(|_| true);
     assert!(stage.leads(0) && stage.term(2) == 2);
     for letter in old {
-        stage.say(letter.from, letter.to, letter.message);
+        stage.inject(letter.from, letter.to, letter.message);
     }
     assert_eq!(stage.end(2), 100, "nothing of it is taken");
     stage.deliver(|letter| letter.to == 0);
@@ -445,18 +445,18 @@ fn a_leader_of_an_older_term_is_told_that_it_is_over() {
 }
 
 #[test]
-fn an_idle_group_says_nothing() {
+fn an_idle_group_sends_no_messages() {
     let mut stage = led_by_zero();
     stage.append(0, &ALL);
-    ALL.iter().for_each(|place| stage.give(*place, Input::Pending(false)));
+    ALL.iter().for_each(|member| stage.feed(*member, Input::Pending(false)));
     for _ in 0..10 {
         stage.now += MAX_TIMEOUT;
-        ALL.iter().for_each(|place| stage.fire_timers(*place));
+        ALL.iter().for_each(|member| stage.fire_timers(*member));
     }
-    assert!(stage.pool.is_empty() && ALL.iter().all(|place| !stage.status(*place).timer_running));
-    // Nobody was heard for long, and yet the leader goes on at once.
-    stage.give(0, Input::Pending(true));
-    stage.say_present(0);
+    assert!(stage.pool.is_empty() && ALL.iter().all(|member| !stage.status(*member).timer_running));
+    // Despite the long silence, the leader resumes without an election.
+    stage.feed(0, Input::Pending(true));
+    stage.heartbeat(0);
     assert!(stage.leads(0));
     stage.append(0, &ALL);
     assert_eq!(stage.decided(2).len(), 2);
@@ -473,7 +473,7 @@ fn a_ballot_written_long_ago_is_written_again_before_it_is_truncated() {
     let term = stage.term(0);
     let newest = stage.decided(0).last().unwrap().header.clone();
     assert_eq!(newest.height, 700);
-    stage.give(0, Input::Stable(sealed(&newest, 1, Scheme::StandIn)));
+    stage.feed(0, Input::Stable(sealed(&newest, 1, Scheme::StandIn)));
     assert!(stage.truncated(0) > 600);
     let kept = Record::Ballot(Ballot { term, vote: Some(ValidatorIndex(0)) });
     assert!(stage.disk(0).iter().any(|(_, record)| *record == kept));

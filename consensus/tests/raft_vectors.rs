@@ -1,4 +1,4 @@
-//! Known answers for everything that Raft puts on the wire or into its log: see `common/vectors.rs`.
+//! Test vectors for Raft's messages, records and timers: see `common/vectors.rs`.
 
 use crate::common::vectors::{block, check, wire};
 use std::sync::Arc;
@@ -43,6 +43,6 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[test]
-fn every_message_and_record_has_the_bytes_it_always_had() {
+fn encodings_match_the_vectors() {
     check("raft", &vectors());
 }

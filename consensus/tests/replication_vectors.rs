@@ -1,4 +1,4 @@
-//! Known answers for the messages, records and timers of Paxos and primary-backup: see `common/vectors.rs`.
+//! Test vectors for the messages, records and timers of Paxos and primary-backup: see `common/vectors.rs`.
 
 use crate::common::vectors::{block, check, wire};
 use witan_consensus::replication::{Accept, Message, Point, Record};
@@ -31,7 +31,7 @@ where
 }
 
 #[test]
-fn paxos_keeps_its_bytes() {
+fn paxos_encodings_match_the_vectors() {
     use paxos::{Message, Promise, Timer};
     let ballot = paxos::Ballot { round: 3, leader: ValidatorIndex(1) };
     let promise =
@@ -49,7 +49,7 @@ fn paxos_keeps_its_bytes() {
 }
 
 #[test]
-fn primary_backup_keeps_its_bytes() {
+fn primary_backup_encodings_match_the_vectors() {
     use primary_backup::{Ballot, Message, Timer};
     let own = vec![("ping", wire(&Message::Ping)), ("timer", wire(&Timer(7)))];
     check("backup", &[shared::<_, Message>(Ballot { view: 3, attempt: 2 }), own].concat());

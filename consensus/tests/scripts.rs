@@ -1,15 +1,15 @@
-//! Protocol stories as scripts: `consensus/tests/scripts/<engine>/<story>.txt`. Each begins with what happens and what
-//! must come of it, in plain words; then come blocks of commands, each followed by what the members did. `scripts/play.rs`
-//! says which commands there are.
+//! Golden tests of the protocols: `consensus/tests/scripts/<engine>/<story>.txt`. A script begins with a description of
+//! the scenario and its expected result. Blocks of commands follow, each with the members' expected outputs.
+//! `scripts/play.rs` lists the commands.
 //!
-//! A story whose outputs change fails. If the change is wanted, write the outputs anew and read the difference:
+//! A script fails if its outputs change. If the change is intended, regenerate the outputs and review the diff:
 //!
 //! ```sh
 //! WITAN_WRITE_SCRIPTS=1 cargo test -p witan-consensus --test all scripts
 //! git diff consensus/tests/scripts
 //! ```
 //!
-//! Another engine joins by a file beside `scripts/hotstuff.rs` and `scripts/pbft.rs`, a folder of stories, and a test here.
+//! To add an engine, write an adapter like `scripts/hotstuff.rs`, a folder of scripts, and a test here.
 #![allow(clippy::disallowed_methods, reason = "it reads its scripts from files")]
 
 pub mod command;
@@ -26,21 +26,21 @@ use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 
-/// Each script comes out otherwise once its mistake is planted in every member.
-fn scripts_tell<E: Told>(engine: &str, told: &[(&str, E::Fault)])
+/// Asserts that each script passes normally, and fails when all members run the mutant paired with it.
+fn assert_scripts_catch<E: Told>(engine: &str, cases: &[(&str, E::Fault)])
 where
     E::Fault: std::fmt::Debug,
 {
-    for (script, fault) in told {
+    for (script, fault) in cases {
         let holds = |fault| golden::holds(engine, script, &mut Play::<E>::of(fault));
         assert!(holds(None) && !holds(Some(*fault)), "{script} tells {fault:?}");
     }
 }
 
 #[test]
-fn scripts_of_hotstuff_tell_its_planted_mistakes() {
+fn hotstuff_scripts_catch_mutants() {
     use witan_consensus::hotstuff::PlantedFault as Fault;
-    scripts_tell::<HotStuff>(
+    assert_scripts_catch::<HotStuff>(
         "hotstuff",
         &[
             ("inflated_certificate", Fault::RoundUnbound),
@@ -57,9 +57,9 @@ fn scripts_of_hotstuff_tell_its_planted_mistakes() {
 }
 
 #[test]
-fn scripts_of_pbft_tell_its_planted_mistakes() {
+fn pbft_scripts_catch_mutants() {
     use witan_consensus::pbft::PlantedFault as Fault;
-    scripts_tell::<Pbft>(
+    assert_scripts_catch::<Pbft>(
         "pbft",
         &[
             ("prepared_block_keeps_its_id", Fault::ChoiceIgnored),
@@ -71,9 +71,9 @@ fn scripts_of_pbft_tell_its_planted_mistakes() {
 }
 
 #[test]
-fn scripts_of_raft_tell_its_planted_mistakes() {
+fn raft_scripts_catch_mutants() {
     use witan_consensus::raft::PlantedFault as Fault;
-    scripts_tell::<Raft>(
+    assert_scripts_catch::<Raft>(
         "raft",
         &[
             ("partitioned_leader", Fault::QuorumUnchecked),
@@ -85,16 +85,16 @@ fn scripts_of_raft_tell_its_planted_mistakes() {
 }
 
 #[test]
-fn hotstuff_does_as_its_scripts_tell() {
+fn hotstuff_matches_its_scripts() {
     golden::replay_all("hotstuff", || Play::<HotStuff>::of(None));
 }
 
 #[test]
-fn pbft_does_as_its_scripts_tell() {
+fn pbft_matches_its_scripts() {
     golden::replay_all("pbft", || Play::<Pbft>::of(None));
 }
 
 #[test]
-fn raft_does_as_its_scripts_tell() {
+fn raft_matches_its_scripts() {
     golden::replay_all("raft", || Play::<Raft>::of(None));
 }

@@ -1,22 +1,22 @@
-//! Every schedule of a few rounds with a validator that runs twice: no fork, and the enumeration finds mistakes in the rules.
+//! Twins tests: every schedule of a few rounds with one duplicated validator. Only mutants may fork the chain.
 
 use crate::common::stage::Staged;
 use crate::common::twins::{Partings, Schedules, play_all};
 use witan_consensus::hotstuff::{self, HotStuff};
 use witan_consensus::pbft::{self, Pbft};
 
-/// A round of HotStuff: a proposal, the votes on it, and what follows from those; then the time-outs.
+/// Message delays in a HotStuff round before its timeouts: the proposal, the votes and the order votes.
 const ROUND: usize = 3;
 
 /// Three views of PBFT, each long enough for a new view, pre-prepares, prepares and commits, one after the other.
 const WHOLE_VIEWS: Schedules<'_> = Schedules { waves: &[4; 3], after: 1, partings: Partings::All };
 
-/// Four views of PBFT. The first ends while the commits are on their way, and the second lets few of them arrive, so the
-/// later ones must keep what one member alone decided.
+/// Four views of PBFT. The first ends with its commits in flight, and the second delivers only some of them, so later
+/// views must preserve a block that only one member decided.
 const VIEWS_CUT_SHORT: Schedules<'_> =
     Schedules { waves: &[2, 1, 4, 4], after: 0, partings: Partings::OfTwins };
 
-/// No schedule forks the chain, and some decide.
+/// Asserts that no schedule forks the chain, and that at least one decides a block.
 fn no_schedule_forks<E: Staged + Clone>(schedules: Schedules<'_>) {
     let played = play_all::<E>(schedules, None);
     println!("{schedules:?}: {played:?}");
@@ -24,7 +24,7 @@ fn no_schedule_forks<E: Staged + Clone>(schedules: Schedules<'_>) {
     assert!(played.decided > 0, "some schedule decides something: {played:?}");
 }
 
-/// Some schedule forks the chain of members with this fault.
+/// Asserts that some schedule forks the chain under the mutant `fault`.
 fn some_schedule_forks<E: Staged + Clone>(schedules: Schedules<'_>, fault: E::Fault) {
     let played = play_all::<E>(schedules, Some(fault));
     println!("{schedules:?}: {played:?}");
@@ -58,7 +58,7 @@ fn no_schedule_of_views_cut_short_that_parts_the_twins_forks_pbft() {
 }
 
 #[test]
-fn the_enumeration_finds_view_changes_that_forget() {
+fn the_enumeration_finds_view_changes_that_omit_commits() {
     some_schedule_forks::<Pbft>(WHOLE_VIEWS, pbft::PlantedFault::ViewChangeForgets);
 }
 

@@ -1,4 +1,4 @@
-//! HotStuff on the stage: its messages by kind and round, its timers, its blocks.
+//! HotStuff helpers for the [`Stage`] harness: message filters, timers and blocks.
 
 use super::BASE_TIMEOUT;
 use super::stage::{Letter, Staged};
@@ -7,7 +7,7 @@ use witan_consensus::engine::{Engine as _, Input, Instance, Outputs, Rejected, S
 use witan_consensus::hotstuff::{HotStuff, Message, PlantedFault, Record, Round, Timer};
 use witan_types::{Block, Committee, Header, Payload, ValidatorIndex};
 
-/// A stage of HotStuff members.
+/// A test cluster of HotStuff members.
 pub type Stage = super::stage::Stage<HotStuff>;
 
 impl Staged for HotStuff {
@@ -42,7 +42,7 @@ impl Staged for HotStuff {
     }
 }
 
-/// The statements to which a message commits its author.
+/// The statements that a message makes, as (subject, value) pairs. Two values for one subject are equivocation.
 pub fn commitments(_: usize, _: To, message: &Message) -> Vec<(String, String)> {
     let one = |question: String, answer: String| vec![(question, answer)];
     match message {
@@ -65,49 +65,49 @@ pub fn commitments(_: usize, _: To, message: &Message) -> Vec<(String, String)> 
 }
 
 impl Letter<Message> {
-    /// Whether it is a vote in `round`.
+    /// Whether the message is a vote in `round`.
     pub fn is_vote(&self, round: Round) -> bool {
         matches!(&self.message, Message::Vote(vote) if vote.round == round)
     }
 
-    /// Whether it is an order vote for the block of `round`.
+    /// Whether the message is an order vote for the block of `round`.
     pub fn is_order_vote(&self, round: Round) -> bool {
         matches!(&self.message, Message::OrderVote(vote) if vote.round == round)
     }
 
-    /// Whether it is the proposal of `round`.
+    /// Whether the message is a proposal for `round`.
     pub fn is_proposal(&self, round: Round) -> bool {
         matches!(&self.message, Message::Proposal(proposal) if proposal.round() == round)
     }
 
-    /// Whether it is a time-out of `round`.
+    /// Whether the message is a timeout for `round`.
     pub fn is_timeout(&self, round: Round) -> bool {
         matches!(&self.message, Message::Timeout(timeout) if timeout.round == round)
     }
 
-    /// Whether it asks for blocks or brings some.
+    /// Whether the message is a request for blocks, or a reply with blocks.
     pub fn is_fetching(&self) -> bool {
         matches!(&self.message, Message::Fetch(_) | Message::Blocks(_))
     }
 }
 
 impl Stage {
-    /// A member's round timer fires.
-    pub fn give_up(&mut self, place: usize) {
-        let round = self.round(place);
-        self.give(place, Input::Timeout(Timer::Round(round)));
+    /// Fires a member's round timer.
+    pub fn time_out(&mut self, member: usize) {
+        let round = self.round(member);
+        self.feed(member, Input::Timeout(Timer::Round(round)));
     }
 
-    /// A member's resend timer fires, a while later.
-    pub fn resend(&mut self, place: usize) {
+    /// Advances the clock by `BASE_TIMEOUT` and fires a member's resend timer.
+    pub fn resend(&mut self, member: usize) {
         self.now += BASE_TIMEOUT;
-        let round = self.round(place);
-        self.give(place, Input::Timeout(Timer::Resend(round)));
+        let round = self.round(member);
+        self.feed(member, Input::Timeout(Timer::Resend(round)));
     }
 
     /// The round a member is in.
-    pub fn round(&self, place: usize) -> Round {
-        self.status(place).view
+    pub fn round(&self, member: usize) -> Round {
+        self.status(member).view
     }
 }
 

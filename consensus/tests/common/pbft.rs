@@ -1,4 +1,4 @@
-//! PBFT on the stage: its messages by kind, view and height, its timers, its blocks.
+//! PBFT helpers for the [`Stage`] harness: message filters, timers and blocks.
 
 use super::stage::{Letter, Staged};
 use super::{BASE_TIMEOUT, base};
@@ -7,7 +7,7 @@ use witan_consensus::engine::{Engine as _, Input, Instance, Outputs, Rejected, S
 use witan_consensus::pbft::{Message, Pbft, PlantedFault, Record, Timer, View, leader_of};
 use witan_types::{Block, Committee, Header, Height, Payload, ValidatorIndex};
 
-/// A stage of PBFT members.
+/// A test cluster of PBFT members.
 pub type Stage = super::stage::Stage<Pbft>;
 
 impl Staged for Pbft {
@@ -43,22 +43,22 @@ impl Staged for Pbft {
 }
 
 impl Letter<Message> {
-    /// Whether it is a proposal in `view` for `height`.
+    /// Whether the message is a pre-prepare in `view` for `height`.
     pub fn is_pre_prepare(&self, view: View, height: Height) -> bool {
         matches!(&self.message, Message::PrePrepare(it) if (it.prepare.view, it.prepare.block.height) == (view, height))
     }
 
-    /// Whether it is a prepare in `view` for `height`.
+    /// Whether the message is a prepare in `view` for `height`.
     pub fn is_prepare(&self, view: View, height: Height) -> bool {
         matches!(&self.message, Message::Prepare(it) if (it.vote.view, it.vote.block.height) == (view, height))
     }
 
-    /// Whether it is a commit in `view` for `height`.
+    /// Whether the message is a commit in `view` for `height`.
     pub fn is_commit(&self, view: View, height: Height) -> bool {
         matches!(&self.message, Message::Commit(it) if (it.view, it.block.height) == (view, height))
     }
 
-    /// Whether it is about a block in `view`, in any phase.
+    /// Whether the message is a pre-prepare, prepare or commit in `view`.
     pub fn is_of_view(&self, view: View) -> bool {
         match &self.message {
             Message::PrePrepare(it) => it.prepare.view == view,
@@ -68,46 +68,46 @@ impl Letter<Message> {
         }
     }
 
-    /// Whether it asks for `view`.
+    /// Whether the message is a view change to `view`.
     pub fn is_view_change(&self, view: View) -> bool {
         matches!(&self.message, Message::ViewChange(it) if it.view == view)
     }
 
-    /// Whether it starts `view`.
+    /// Whether the message is the `NewView` that starts `view`.
     pub fn is_new_view(&self, view: View) -> bool {
         matches!(&self.message, Message::NewView(it) if it.view == view)
     }
 
-    /// Whether it is from and to one of these.
+    /// Whether both the sender and the recipient are in `members`.
     pub fn is_among(&self, members: &[usize]) -> bool {
         members.contains(&self.from) && members.contains(&self.to)
     }
 
-    /// Whether it asks for blocks or brings some.
+    /// Whether the message is a request for blocks, or a reply with blocks.
     pub fn is_fetch(&self) -> bool {
         matches!(&self.message, Message::Fetch(_) | Message::Blocks(_))
     }
 }
 
 impl Stage {
-    /// A member's view timer fires: it asks for the next view.
-    pub fn change_view(&mut self, place: usize) {
-        let (view, decided) = (self.view(place), self.status(place).decided);
-        self.give(place, Input::Timeout(Timer::Progress(view, decided)));
-        self.give(place, Input::Timeout(Timer::NewView(view)));
+    /// Fires a member's view timers, so that it requests the next view.
+    pub fn change_view(&mut self, member: usize) {
+        let (view, decided) = (self.view(member), self.status(member).decided);
+        self.feed(member, Input::Timeout(Timer::Progress(view, decided)));
+        self.feed(member, Input::Timeout(Timer::NewView(view)));
     }
 
-    /// These members give views up until they ask for `view`; they hear of each other, and of the new view.
-    pub fn ask_for(&mut self, members: &[usize], view: View) {
+    /// Times `members` out until they reach `view`, and delivers the view changes and the `NewView` among them.
+    pub fn change_view_to(&mut self, members: &[usize], view: View) {
         while self.view(members[0]) < view {
-            members.iter().for_each(|place| self.change_view(*place));
+            members.iter().for_each(|member| self.change_view(*member));
             let asked = self.view(members[0]);
             self.deliver(|letter| letter.is_view_change(asked) && letter.is_among(members));
         }
         self.deliver(|letter| letter.is_new_view(view) && letter.is_among(members));
     }
 
-    /// What is under way in `view` up to `height` runs to a decision among these members, height by height.
+    /// Delivers the three phases of `view` among `members`, for each height up to `height` in order.
     pub fn run(&mut self, members: &[usize], view: View, height: Height) {
         for height in base().height + 1..=height {
             self.deliver(|letter| letter.is_pre_prepare(view, height) && letter.is_among(members));
@@ -116,20 +116,20 @@ impl Stage {
         }
     }
 
-    /// A member's resend timer fires, a while later.
-    pub fn say_again(&mut self, place: usize) {
+    /// Advances the clock by `BASE_TIMEOUT` and fires a member's resend timer.
+    pub fn resend(&mut self, member: usize) {
         self.now += BASE_TIMEOUT;
-        let (view, decided) = (self.view(place), self.status(place).decided);
-        self.give(place, Input::Timeout(Timer::Resend(view, decided)));
+        let (view, decided) = (self.view(member), self.status(member).decided);
+        self.feed(member, Input::Timeout(Timer::Resend(view, decided)));
     }
 
-    /// The view a member is in, or asks for.
-    pub fn view(&self, place: usize) -> View {
-        self.status(place).view
+    /// A member's current view, or its target view during a view change.
+    pub fn view(&self, member: usize) -> View {
+        self.status(member).view
     }
 }
 
-/// Who leads a height in a view, of four.
+/// The leader of `height` in `view`, in a committee of four.
 pub fn leader(view: View, height: Height) -> usize {
     leader_of(view, height, 4).at()
 }

@@ -1,4 +1,4 @@
-//! A [`Cluster`] whose members are polled for their marks after every step.
+//! A [`Cluster`] that checks strict reads by recording each member's [`Mark`] after every step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,23 +14,23 @@ use witan_types::{
     Block, Committee, EngineKind, FaultModel, Header, Height, SignerSet, ValidatorIndex, View,
 };
 
-/// A read that begins as a block is first decided, and never ends.
+/// A strict read that begins when the block at `height` is first decided, and collects marks from then on.
 #[derive(Debug)]
 struct Read {
     height: Height,
     /// The highest mark that a ledger without the block has reached.
     stale: Mark,
-    /// The lowest answer of each member since.
+    /// The lowest mark that each member has reported since the read began.
     lowest: Vec<Option<Mark>>,
 }
 
-/// The members' answers.
+/// The marks and decisions that the members have reported.
 #[derive(Debug)]
 pub struct Polls {
     kind: EngineKind,
     /// The members that a reader may poll, and how many of them must answer.
     quorums: Vec<(SignerSet, usize)>,
-    /// Each member's present mark; none while it is down.
+    /// Each member's current mark; `None` while the member is down.
     marks: Vec<Option<Mark>>,
     /// Each running member's decided height.
     decided: Vec<Option<Height>>,
@@ -40,7 +40,7 @@ pub struct Polls {
 }
 
 impl Polls {
-    /// Starts a cluster in foul weather, whose members answer with `mark`.
+    /// Starts a cluster with the faults of `Weather::FOUL`. Its members answer polls with the result of `mark`.
     pub fn cluster<E: Engine + 'static>(
         subject: &Subject<E>,
         mark: fn(&E) -> Option<Mark>,
@@ -69,13 +69,14 @@ impl Polls {
         (Cluster::new(&Subject { open, commitments, scheme, max_timeout }, size, seed, Weather::FOUL), polls)
     }
 
-    /// A block that some read could have missed, by any quorum of answers given at any times after it was decided.
+    /// The height of a decided block that a later read could have missed, under any choice and timing of answers.
     pub fn stale_read(&self) -> Option<Height> {
         let is_stale = |read: &&Read| self.required(&read.lowest).any(|required| required <= read.stale);
         self.reads.iter().find(is_stale).map(|read| read.height)
     }
 
-    /// No read was stale, some quorum answers now, and a running member has decided enough of `chain` to reach every mark.
+    /// Asserts that no read was stale, that a quorum can answer now, and that some running member has decided enough of
+    /// `chain` to reach every member's mark.
     pub fn assert_fresh_and_reached(&self, chain: &BTreeMap<Height, Header>) {
         assert_eq!(self.stale_read(), None, "{:?}: a read misses this block", self.kind);
         let tip = self.decided.iter().flatten().max().and_then(|height| chain.get(height));
@@ -120,7 +121,7 @@ impl Polls {
     }
 }
 
-/// An engine that tells [`Polls`] its marks and decisions, and otherwise behaves as `E`.
+/// Wraps engine `E` and reports its marks and decisions to [`Polls`].
 #[derive(Debug)]
 pub struct Polled<E> {
     engine: E,

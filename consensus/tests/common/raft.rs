@@ -1,4 +1,4 @@
-//! Raft on the stage: its messages by kind, its elections, its blocks. Leaders have a payload when the story says so.
+//! Raft helpers for the [`Stage`] harness: message filters, elections and log entries.
 
 use super::stage::{Drafts, Letter, Staged};
 use super::{MAX_TIMEOUT, base};
@@ -9,7 +9,7 @@ use witan_consensus::raft::{
 };
 use witan_types::{Block, Header, Height, Payload, ValidatorIndex};
 
-/// A stage of Raft members.
+/// A test cluster of Raft members.
 pub type Stage = super::stage::Stage<Raft>;
 
 impl Staged for Raft {
@@ -32,44 +32,44 @@ impl Staged for Raft {
 }
 
 impl Letter<Message> {
-    /// Whether it asks who would vote, or answers.
+    /// Whether the message is a pre-vote request or reply.
     pub fn is_pre_vote(&self) -> bool {
         matches!(self.message, Message::PreVote(_) | Message::PreVoteReply(_))
     }
 
-    /// Whether it asks for a vote, or answers.
+    /// Whether the message is a vote request or reply.
     pub fn is_vote(&self) -> bool {
         matches!(self.message, Message::RequestVote(_) | Message::VoteReply(_))
     }
 
-    /// Whether it is a leader's.
+    /// Whether the message is an append, with or without entries.
     pub fn is_append(&self) -> bool {
         matches!(self.message, Message::Append(_))
     }
 
-    /// Whether it is a leader's and has entries.
+    /// Whether the message is an append with entries.
     pub fn has_entries(&self) -> bool {
         matches!(&self.message, Message::Append(append) if !append.entries.is_empty())
     }
 
-    /// Whether it says that the logs differ.
+    /// Whether the message rejects an append because the logs conflict.
     pub fn is_conflict(&self) -> bool {
         matches!(&self.message, Message::Appended(Appended { result: AppendResult::Conflict(_), .. }))
     }
 
-    /// Whether it says that a log is the leader's up to this height.
+    /// Whether the message acknowledges that the follower's log matches the leader's up to `height`.
     pub fn is_matched(&self, height: Height) -> bool {
         matches!(&self.message, Message::Appended(it) if it.result == AppendResult::Matched(height))
     }
 
-    /// Whether it is a leader's or an answer to it.
+    /// Whether the message is part of log replication: an append, its reply, or `Gone`.
     pub fn is_replication(&self) -> bool {
         matches!(self.message, Message::Append(_) | Message::Appended(_) | Message::Gone(_))
     }
 }
 
 impl Stage {
-    /// Members whose leaders wait for the story's payloads.
+    /// Creates a cluster whose leaders propose only when the test calls `draft`.
     pub fn raft(size: usize, fault: Option<PlantedFault>) -> Stage {
         let mut stage = Stage::new(size, fault);
         stage.drafts = Drafts::WhenTold;
@@ -77,73 +77,74 @@ impl Stage {
     }
 
     /// Whether a member leads.
-    pub fn leads(&self, place: usize) -> bool {
-        self.status(place).leader == Some(self.setup(place).me)
+    pub fn leads(&self, member: usize) -> bool {
+        self.status(member).leader == Some(self.setup(member).me)
     }
 
     /// The term a member is in.
-    pub fn term(&self, place: usize) -> Term {
-        self.status(place).view
+    pub fn term(&self, member: usize) -> Term {
+        self.status(member).view
     }
 
-    /// A member waits until it asks who would vote for it; what was on its way before is lost.
-    pub fn stand(&mut self, place: usize) {
+    /// Drops all messages in flight, then fires a member's timers until it sends pre-vote requests.
+    pub fn start_pre_vote(&mut self, member: usize) {
         self.lose(|_| true);
         for _ in 0..10 {
-            if self.pool.iter().any(|letter| letter.from == place && letter.is_pre_vote()) {
+            if self.pool.iter().any(|letter| letter.from == member && letter.is_pre_vote()) {
                 return;
             }
             self.now += MAX_TIMEOUT * 2;
-            self.fire_timers(place);
+            self.fire_timers(member);
         }
-        panic!("{place} never asks for votes");
+        panic!("{member} never asks for votes");
     }
 
-    /// A member asks these for their votes, up to three times. If it leads now, it has said so to everyone.
-    pub fn elect(&mut self, place: usize, voters: &[usize]) -> bool {
-        let members: Vec<usize> = voters.iter().copied().chain([place]).collect();
+    /// Runs up to three elections for `member` among `voters`, and returns whether it won. The winner's first appends
+    /// stay in flight.
+    pub fn elect(&mut self, member: usize, voters: &[usize]) -> bool {
+        let members: Vec<usize> = voters.iter().copied().chain([member]).collect();
         for _ in 0..3 {
-            self.stand(place);
+            self.start_pre_vote(member);
             self.deliver(|letter| {
                 (letter.is_pre_vote() || letter.is_vote())
                     && letter.is_between(&members)
-                    && (letter.from == place || letter.to == place)
+                    && (letter.from == member || letter.to == member)
             });
-            self.lose(|letter| letter.from != place || !letter.is_append());
-            if self.leads(place) {
+            self.lose(|letter| letter.from != member || !letter.is_append());
+            if self.leads(member) {
                 return true;
             }
         }
         false
     }
 
-    /// A leader's heartbeat: it says that it is there.
-    pub fn say_present(&mut self, place: usize) {
-        let term = self.term(place);
-        self.give(place, Input::Timeout(Timer::Heartbeat(term)));
+    /// Fires a leader's heartbeat timer.
+    pub fn heartbeat(&mut self, member: usize) {
+        let term = self.term(member);
+        self.feed(member, Input::Timeout(Timer::Heartbeat(term)));
     }
 
-    /// What leaders say is heard among these, and answered, until nothing more comes of it; others hear nothing.
+    /// Delivers replication messages among `members` until none remain, and drops all messages to or from others.
     pub fn replicate(&mut self, members: &[usize]) {
         self.deliver(|letter| letter.is_replication() && letter.is_between(members));
         self.lose(|letter| !letter.is_between(members));
     }
 
-    /// A leader makes a block and these hear of it.
+    /// Makes `leader` propose a block, and replicates it among `members`.
     pub fn append(&mut self, leader: usize, members: &[usize]) {
         self.draft(leader);
         self.replicate(members);
     }
 
-    /// The last heights of a member's log: what it holds at most.
-    pub fn end(&self, place: usize) -> Height {
-        self.status(place).certified
+    /// The height of the last entry in a member's log.
+    pub fn end(&self, member: usize) -> Height {
+        self.status(member).certified
     }
 
-    /// The entries on a member's disk, each height as it was written last.
-    pub fn entries(&self, place: usize) -> Vec<Arc<Block>> {
+    /// The log on a member's disk. A later record replaces the entries at and above its height.
+    pub fn entries(&self, member: usize) -> Vec<Arc<Block>> {
         let mut entries: Vec<Arc<Block>> = Vec::new();
-        for (_, record) in self.disk(place) {
+        for (_, record) in self.disk(member) {
             if let Record::Entry(block) = record {
                 entries.retain(|held| held.header.height < block.header.height);
                 entries.push(Arc::clone(block));
@@ -176,17 +177,17 @@ pub fn entries(setup: &Setup, parent: &Header, terms: &[Term]) -> Vec<Arc<Block>
     entries
 }
 
-/// Where the base stands in every log.
+/// The log position of the base block, which precedes the epoch's first entry.
 pub fn root() -> Point {
     Point { height: base().height, term: 0, id: base().id() }
 }
 
-/// An entry's place.
+/// The log position of an entry.
 pub fn point(block: &Block) -> Point {
     Point { height: block.header.height, term: block.header.tag, id: block.id() }
 }
 
-/// What a leader of `term` would say.
+/// An append message from the leader of `term`.
 pub fn append(term: Term, prev: Point, entries: &[Arc<Block>], commit: Height) -> Message {
     Message::Append(Append { term, prev, entries: entries.to_vec(), commit })
 }

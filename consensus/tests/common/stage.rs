@@ -1,5 +1,5 @@
-//! A stage for protocol stories: a few members of one engine, disks that are never slow, and a pool of messages that
-//! only the story delivers.
+//! The harness for directed protocol tests ("stories"): a few members of one engine, disks that sync instantly, and a
+//! pool of in-flight messages that the test delivers explicitly.
 
 use super::{Choices, sealed, setup};
 use std::collections::BTreeMap;
@@ -11,9 +11,9 @@ use witan_consensus::engine::{
 };
 use witan_types::{Block, BlockId, Committee, Header, Height, Payload, Scheme, ValidatorIndex};
 
-/// An engine that can be put on the stage, with or without a mistake planted in it.
+/// An engine that can run in a [`Stage`], optionally as a mutant.
 pub trait Staged: Engine {
-    /// The mistakes that can be planted.
+    /// The engine's mutants: deliberate bugs that the tests must catch.
     type Fault: Copy;
 
     /// Opens the engine.
@@ -23,7 +23,7 @@ pub trait Staged: Engine {
         fault: Option<Self::Fault>,
     ) -> (Self, Outputs<Self>);
 
-    /// Judges a message, with a mistake planted in the judgement where the engine has such mistakes.
+    /// Verifies a message. Engines with mutants of verification override this to apply the mutant.
     fn verify_with(
         instance: &Instance,
         committee: &Committee,
@@ -34,50 +34,50 @@ pub trait Staged: Engine {
         Self::verify(instance, committee, from, message)
     }
 
-    /// Whether the message is only a greeting at the start, which stories are better without.
+    /// Whether the message is a startup greeting. The harness drops the initial greetings to keep tests simple.
     fn is_greeting(message: &Self::Message) -> bool;
 }
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub struct Letter<M> {
-    /// Who says it.
+    /// The sender's index.
     pub from: usize,
-    /// To whom.
+    /// The recipient's index.
     pub to: usize,
-    /// What.
+    /// The engine's message.
     pub message: M,
 }
 
-/// Who answers a leader that asks for a payload.
+/// Controls when a leader gets the payload that it has requested.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Drafts {
-    /// The stage, at once.
+    /// Immediately.
     AtOnce,
-    /// The story, when it says [`Stage::draft`]: for engines that would otherwise run ahead, height after height.
+    /// When the test calls [`Stage::draft`]. This keeps a leader from proposing more heights than the test wants.
     WhenTold,
 }
 
-/// What came of one step of a member, kept for stories that tell it.
+/// The outputs of one engine step, recorded so that scripts can print them.
 #[derive(Clone)]
-pub struct Deed<E: Engine> {
-    /// Whose step.
+pub struct StepOutputs<E: Engine> {
+    /// The index of the member that took the step.
     pub member: usize,
-    /// What went to its disk.
+    /// The records written to disk.
     pub persist: Vec<(Seq, E::Record)>,
-    /// What it said.
+    /// The messages sent.
     pub send: Vec<(To, E::Message)>,
-    /// What it asks its host to fill.
+    /// The request for a payload, if any.
     pub want: Option<Turn>,
-    /// What it decided.
+    /// The blocks decided.
     pub decided: Vec<Arc<Block>>,
-    /// How far it says sealed blocks must bring it.
+    /// The height up to which the member needs sealed blocks to catch up.
     pub behind: Option<Height>,
-    /// Whom it accuses.
+    /// The evidence of equivocation reported.
     pub accuse: Vec<Evidence>,
 }
 
-/// A member, with all it ever said and decided.
+/// A member's engine, disk and accumulated outputs.
 #[derive(Clone)]
 struct Member<E: Engine> {
     setup: Setup,
@@ -92,68 +92,68 @@ struct Member<E: Engine> {
     wanted: Option<Turn>,
 }
 
-/// The stage.
+/// A test cluster in which the test controls message delivery, timers and crashes.
 #[derive(Clone)]
 pub struct Stage<E: Staged> {
     members: Vec<Member<E>>,
     fault: Option<E::Fault>,
-    /// Whether a leader has a payload at once, or when [`Stage::draft`] says so.
+    /// Whether a leader gets its payload immediately, or only through [`Stage::draft`].
     pub drafts: Drafts,
     /// Added to the time of each draft, so that a second proposal for a height differs from the first.
     pub draft_delay_ms: u64,
-    /// What the members did, for a story to take; not kept unless asked for.
-    pub deeds: Option<Vec<Deed<E>>>,
-    /// What anyone ever decided, by height, whoever has crashed since.
+    /// The outputs of each step, for the test to drain. `None` turns recording off.
+    pub steps: Option<Vec<StepOutputs<E>>>,
+    /// The first block that any member decided at each height. Restarts do not clear this.
     chain: BTreeMap<Height, Arc<Block>>,
     forked: bool,
-    /// What every ledger thinks of every block, at once; nothing yet, if none.
+    /// The immediate answer to every request to validate a block. `None` leaves requests unanswered.
     pub verdict: Option<Verdict>,
-    /// The time.
+    /// The simulated clock.
     pub now: Duration,
     /// Messages not yet delivered.
     pub pool: Vec<Letter<E::Message>>,
 }
 
 impl<E: Staged> Stage<E> {
-    /// Four members, with work waiting.
+    /// Creates four members with pending work.
     pub fn of_four() -> Stage<E> {
         Stage::new(4, None)
     }
 
-    /// Four members with a fault planted in each.
+    /// Creates four members that all run the mutant `fault`, if given.
     pub fn of_four_with(fault: Option<E::Fault>) -> Stage<E> {
         Stage::new(4, fault)
     }
 
-    /// Members with work waiting, and perhaps with a fault planted in each.
+    /// Creates `size` members with pending work. All run the mutant `fault`, if given.
     pub fn new(size: usize, fault: Option<E::Fault>) -> Stage<E> {
-        let places: Vec<usize> = (0..size).collect();
-        Stage::of(size, &places, fault, Drafts::AtOnce, None)
+        let indices: Vec<usize> = (0..size).collect();
+        Stage::of(size, &indices, fault, Drafts::AtOnce, None)
     }
 
-    /// Members whose every deed is kept from the start, and whose leaders get payloads as said.
-    pub fn told(size: usize, drafts: Drafts, fault: Option<E::Fault>) -> Stage<E> {
-        let places: Vec<usize> = (0..size).collect();
-        Stage::of(size, &places, fault, drafts, Some(Vec::new()))
+    /// Like [`Stage::new`], but applies `drafts` and records each step's outputs from the start.
+    pub fn recording(size: usize, drafts: Drafts, fault: Option<E::Fault>) -> Stage<E> {
+        let indices: Vec<usize> = (0..size).collect();
+        Stage::of(size, &indices, fault, drafts, Some(Vec::new()))
     }
 
-    /// Members and, behind them, a second instance of one of them with the same key: a twin.
+    /// Like [`Stage::new`], but adds a second instance of member `twin`, with the same key, at index `size`.
     pub fn with_twin(size: usize, twin: usize, fault: Option<E::Fault>) -> Stage<E> {
-        let places: Vec<usize> = (0..size).chain([twin]).collect();
-        Stage::of(size, &places, fault, Drafts::AtOnce, None)
+        let indices: Vec<usize> = (0..size).chain([twin]).collect();
+        Stage::of(size, &indices, fault, Drafts::AtOnce, None)
     }
 
-    /// One instance for each of `places` in a committee of `size`.
+    /// Creates one instance for each validator index in `indices`, in a committee of `size`.
     fn of(
         size: usize,
-        places: &[usize],
+        indices: &[usize],
         fault: Option<E::Fault>,
         drafts: Drafts,
-        deeds: Option<Vec<Deed<E>>>,
+        steps: Option<Vec<StepOutputs<E>>>,
     ) -> Stage<E> {
         let mut opened = Vec::new();
-        let members = places.iter().map(|place| {
-            let setup = setup::<E>(*place, size, Scheme::StandIn, 1);
+        let members = indices.iter().map(|index| {
+            let setup = setup::<E>(*index, size, Scheme::StandIn, 1);
             let (engine, outputs) = E::open_with(setup.clone(), Vec::new(), fault);
             opened.push(outputs);
             let (disk, decided, accused, timers) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -165,7 +165,7 @@ impl<E: Staged> Stage<E> {
             members,
             fault,
             drafts,
-            deeds,
+            steps,
             chain: BTreeMap::new(),
             forked: false,
             draft_delay_ms: 0,
@@ -173,37 +173,37 @@ impl<E: Staged> Stage<E> {
             now: Duration::ZERO,
             pool: Vec::new(),
         };
-        for (place, outputs) in opened.into_iter().enumerate() {
-            stage.obey(place, outputs);
-            stage.give(place, Input::Pending(true));
+        for (index, outputs) in opened.into_iter().enumerate() {
+            stage.apply_outputs(index, outputs);
+            stage.feed(index, Input::Pending(true));
         }
         stage.pool.retain(|letter| !E::is_greeting(&letter.message));
         stage
     }
 
-    /// Delivers what matches, and what comes of it if that matches, until nothing does.
+    /// Delivers matching messages, including those sent in response, until none remain.
     pub fn deliver(&mut self, matches: impl Fn(&Letter<E::Message>) -> bool) {
         let mut left = 20_000;
         while let Some(at) = self.pool.iter().position(&matches) {
             let letter = self.pool.remove(at);
             left -= 1;
             assert!(left > 0, "they talk without end: {letter:?}");
-            self.say(letter.from, letter.to, letter.message);
+            self.inject(letter.from, letter.to, letter.message);
         }
     }
 
-    /// Loses what matches.
+    /// Drops the matching in-flight messages.
     pub fn lose(&mut self, matches: impl Fn(&Letter<E::Message>) -> bool) {
         self.pool.retain(|letter| !matches(letter));
     }
 
-    /// Hands one message over, whoever made it.
-    pub fn say(&mut self, from: usize, to: usize, message: E::Message) {
+    /// Verifies a message and delivers it directly, bypassing the pool.
+    pub fn inject(&mut self, from: usize, to: usize, message: E::Message) {
         let verified = self.verify(from, to, message).expect("it verifies");
-        self.give(to, Input::Message(verified));
+        self.feed(to, Input::Message(verified));
     }
 
-    /// What a member thinks of a message.
+    /// Verifies a message as member `to` would.
     pub fn verify(
         &self,
         from: usize,
@@ -211,9 +211,9 @@ impl<E: Staged> Stage<E> {
         message: E::Message,
     ) -> Result<Verified<E::Message>, Rejected> {
         let Setup { instance, committee, .. } = &self.members[to].setup;
-        // A stranger goes by its place.
-        let stranger = ValidatorIndex(u16::try_from(from).unwrap());
-        let author = self.members.get(from).map_or(stranger, |member| member.setup.me);
+        // A non-member has no setup, so `from` serves as its validator index.
+        let non_member = ValidatorIndex(u16::try_from(from).unwrap());
+        let author = self.members.get(from).map_or(non_member, |member| member.setup.me);
         E::verify_with(instance, committee, author, message, self.fault)
     }
 
@@ -222,56 +222,57 @@ impl<E: Staged> Stage<E> {
         self.fault = fault;
     }
 
-    /// A member crashes and comes back from its disk; what it had sent is still on its way.
-    pub fn restart(&mut self, place: usize) {
-        let member = &mut self.members[place];
+    /// Crashes a member and restarts it from its disk. Messages that it has sent stay in flight.
+    pub fn restart(&mut self, index: usize) {
+        let member = &mut self.members[index];
         member.decided.clear();
         member.wanted = None;
         let (engine, outputs) = E::open_with(member.setup.clone(), member.disk.clone(), self.fault);
         member.engine = engine;
-        self.obey(place, outputs);
-        self.give(place, Input::Pending(true));
+        self.apply_outputs(index, outputs);
+        self.feed(index, Input::Pending(true));
     }
 
-    /// A member crashes and comes back with a ledger that stands at `stable`.
-    pub fn restart_from(&mut self, place: usize, stable: &Header) {
+    /// Restarts a member with `stable` as the last sealed and durable block of its ledger.
+    pub fn restart_from(&mut self, index: usize, stable: &Header) {
         let size = self.members.len();
-        let setup = &mut self.members[place].setup;
-        (setup.stable, setup.durable) = (stable.clone(), stable.height);
+        let setup = &mut self.members[index].setup;
+        setup.stable = stable.clone();
+        setup.durable = stable.height;
         setup.stable_seal = Some(sealed(stable, size, Scheme::StandIn).seal);
         let below = self.chain.range(..stable.height).rev().map(|(_, block)| block.header.proposer);
         setup.proposers = [stable.proposer].into_iter().chain(below).collect();
-        self.restart(place);
+        self.restart(index);
     }
 
-    /// A member crashes before more than `count` of its records reached the disk, and comes back.
-    pub fn restart_with(&mut self, place: usize, count: usize) {
-        self.members[place].disk.truncate(count);
-        self.restart(place);
+    /// Restarts a member after a crash that loses all but the first `count` records on its disk.
+    pub fn restart_with(&mut self, index: usize, count: usize) {
+        self.members[index].disk.truncate(count);
+        self.restart(index);
     }
 
-    /// The record before which a member needs none.
-    pub fn truncated(&self, place: usize) -> Seq {
-        self.members[place].truncated
+    /// The sequence number below which a member has truncated its write-ahead log.
+    pub fn truncated(&self, index: usize) -> Seq {
+        self.members[index].truncated
     }
 
-    /// Says something to a member's engine.
-    pub fn give(&mut self, place: usize, input: Input<E>) {
-        let outputs = self.members[place].engine.step(Tick(self.now), input);
-        self.obey(place, outputs);
+    /// Feeds an input to a member's engine and applies the outputs.
+    pub fn feed(&mut self, index: usize, input: Input<E>) {
+        let outputs = self.members[index].engine.step(Tick(self.now), input);
+        self.apply_outputs(index, outputs);
     }
 
-    /// A leader that asks for a payload gets one. Says whether it asked.
-    pub fn draft(&mut self, place: usize) -> bool {
-        let Some(turn) = self.members[place].wanted.take() else { return false };
-        // So that twins propose different blocks.
-        let me = self.members[place].setup.me;
-        let is_second = u64::from(self.members[..place].iter().any(|member| member.setup.me == me));
+    /// Answers a leader's request with an empty payload. Returns `false` if no request was pending.
+    pub fn draft(&mut self, index: usize) -> bool {
+        let Some(turn) = self.members[index].wanted.take() else { return false };
+        // The second twin adds 1 ms to the block time, so that twins propose different blocks.
+        let me = self.members[index].setup.me;
+        let is_second = u64::from(self.members[..index].iter().any(|member| member.setup.me == me));
         let draft = Draft {
             time_ms: turn.parent_time_ms + 1 + is_second + self.draft_delay_ms,
             payload: Payload::default(),
         };
-        self.give(place, Input::Payload(turn, draft));
+        self.feed(index, Input::Payload(turn, draft));
         true
     }
 
@@ -280,61 +281,61 @@ impl<E: Staged> Stage<E> {
         self.members.len()
     }
 
-    /// How a member's engine stands.
-    pub fn status(&self, place: usize) -> EngineStatus {
-        self.members[place].engine.status()
+    /// The status of a member's engine.
+    pub fn status(&self, index: usize) -> EngineStatus {
+        self.members[index].engine.status()
     }
 
     /// A member's engine.
-    pub fn engine(&self, place: usize) -> &E {
-        &self.members[place].engine
+    pub fn engine(&self, index: usize) -> &E {
+        &self.members[index].engine
     }
 
-    /// What a member has decided since it started.
-    pub fn decided(&self, place: usize) -> &[Arc<Block>] {
-        &self.members[place].decided
+    /// The blocks that a member has decided since its last start.
+    pub fn decided(&self, index: usize) -> &[Arc<Block>] {
+        &self.members[index].decided
     }
 
-    /// The blocks that a member asked its ledger about.
-    pub fn asked(&self, place: usize) -> &[BlockId] {
-        &self.members[place].asked
+    /// The blocks that a member has asked its ledger to validate.
+    pub fn asked(&self, index: usize) -> &[BlockId] {
+        &self.members[index].asked
     }
 
-    /// The turn for which a member waits for a payload.
-    pub fn wanted(&self, place: usize) -> Option<&Turn> {
-        self.members[place].wanted.as_ref()
+    /// A member's unanswered request for a payload.
+    pub fn wanted(&self, index: usize) -> Option<&Turn> {
+        self.members[index].wanted.as_ref()
     }
 
-    /// Whom a member accuses, and of what.
-    pub fn accused(&self, place: usize) -> &[Evidence] {
-        &self.members[place].accused
+    /// The evidence of equivocation that a member has reported.
+    pub fn accused(&self, index: usize) -> &[Evidence] {
+        &self.members[index].accused
     }
 
-    /// How far a member says sealed blocks must bring it.
-    pub fn behind(&self, place: usize) -> Option<Height> {
-        self.members[place].behind
+    /// The height up to which a member has requested sealed blocks to catch up.
+    pub fn behind(&self, index: usize) -> Option<Height> {
+        self.members[index].behind
     }
 
-    /// A member's setup: where a liar finds its keys.
-    pub fn setup(&self, place: usize) -> &Setup {
-        &self.members[place].setup
+    /// A member's setup, including the key with which tests sign Byzantine messages.
+    pub fn setup(&self, index: usize) -> &Setup {
+        &self.members[index].setup
     }
 
     /// Timers that a member has set.
-    pub fn timers(&self, place: usize) -> &[(E::Timer, Duration)] {
-        &self.members[place].timers
+    pub fn timers(&self, index: usize) -> &[(E::Timer, Duration)] {
+        &self.members[index].timers
     }
 
-    /// Every timer that a member has set fires; stale ones are ignored.
-    pub fn fire_timers(&mut self, place: usize) {
-        for (timer, _) in std::mem::take(&mut self.members[place].timers) {
-            self.give(place, Input::Timeout(timer));
+    /// Fires every timer that a member has set. The engine ignores stale timers.
+    pub fn fire_timers(&mut self, index: usize) {
+        for (timer, _) in std::mem::take(&mut self.members[index].timers) {
+            self.feed(index, Input::Timeout(timer));
         }
     }
 
-    /// What a member has on disk.
-    pub fn disk(&self, place: usize) -> &[(Seq, E::Record)] {
-        &self.members[place].disk
+    /// The records on a member's disk.
+    pub fn disk(&self, index: usize) -> &[(Seq, E::Record)] {
+        &self.members[index].disk
     }
 
     /// Whether two different blocks were ever decided at one height.
@@ -342,22 +343,22 @@ impl<E: Staged> Stage<E> {
         self.forked
     }
 
-    /// The disk is written at once; the ledger approves at once and the leader has a payload at once, unless told otherwise.
-    fn obey(&mut self, place: usize, outputs: Outputs<E>) {
+    /// Acts as the host: makes records durable at once, queues messages, and answers as `verdict` and `drafts` specify.
+    fn apply_outputs(&mut self, index: usize, outputs: Outputs<E>) {
         let names: Vec<ValidatorIndex> = self.members.iter().map(|member| member.setup.me).collect();
-        let said: Vec<(To, E::Message)> = outputs.at_once.into_iter().chain(outputs.send).collect();
-        if let Some(deeds) = &mut self.deeds {
-            deeds.push(Deed {
-                member: place,
+        let sent: Vec<(To, E::Message)> = outputs.at_once.into_iter().chain(outputs.send).collect();
+        if let Some(steps) = &mut self.steps {
+            steps.push(StepOutputs {
+                member: index,
                 persist: outputs.persist.clone(),
-                send: said.clone(),
+                send: sent.clone(),
                 want: outputs.want.clone(),
                 decided: outputs.decided.clone(),
                 behind: outputs.behind,
                 accuse: outputs.accuse.clone(),
             });
         }
-        let member = &mut self.members[place];
+        let member = &mut self.members[index];
         let durable = outputs.persist.last().map(|(seq, _)| *seq);
         member.disk.extend(outputs.persist);
         if let Some(truncate) = outputs.truncate {
@@ -372,42 +373,42 @@ impl<E: Staged> Stage<E> {
         member.accused.extend(outputs.accuse);
         member.timers.extend(outputs.timers);
         member.behind = member.behind.max(outputs.behind);
-        for (to, message) in said {
-            // A twin never hears itself, and who writes to a member writes to both of its twins.
-            let others = (0..names.len()).filter(|other| names[*other] != names[place]);
+        for (to, message) in sent {
+            // Twins get no messages from each other, and a message addressed to their key goes to both.
+            let others = (0..names.len()).filter(|other| names[*other] != names[index]);
             let receivers: Vec<usize> = match to {
                 To::All => others.collect(),
                 To::One(one) => others.filter(|other| names[*other] == one).collect(),
             };
-            let letter = |to| Letter { from: place, to, message: message.clone() };
+            let letter = |to| Letter { from: index, to, message: message.clone() };
             self.pool.extend(receivers.into_iter().map(letter));
         }
         if let Some(seq) = durable {
-            self.give(place, Input::Durable(seq));
+            self.feed(index, Input::Durable(seq));
         }
         for block in outputs.validate {
-            self.members[place].asked.push(block.id());
+            self.members[index].asked.push(block.id());
             if let Some(verdict) = self.verdict {
-                self.give(place, Input::Validated(block.id(), verdict));
+                self.feed(index, Input::Validated(block.id(), verdict));
             }
         }
         if outputs.want.is_some() {
-            self.members[place].wanted = outputs.want;
+            self.members[index].wanted = outputs.want;
             if self.drafts == Drafts::AtOnce {
-                self.draft(place);
+                self.draft(index);
             }
         }
     }
 }
 
 impl<M> Letter<M> {
-    /// Whether its sender and its receiver are both among these members.
+    /// Whether both the sender and the recipient are in `members`.
     pub fn is_between(&self, members: &[usize]) -> bool {
         members.contains(&self.from) && members.contains(&self.to)
     }
 }
 
-/// Plays a story with and without a mutant. Only the mutant may fork the chain.
+/// Runs `story` with and without a mutant, and asserts that the chain forks only with the mutant.
 pub fn forks_only_under<E: Staged>(fault: E::Fault, size: usize, story: impl Fn(&mut Stage<E>)) {
     for fault in [None, Some(fault)] {
         let mut stage = Stage::new(size, fault);
@@ -422,7 +423,7 @@ pub fn ids(blocks: &[Arc<Block>]) -> Vec<BlockId> {
     blocks.iter().map(|block| block.id()).collect()
 }
 
-/// A seeded shuffle, for stories whose order must not matter.
+/// A seeded shuffle, for tests that must pass under any message order.
 pub fn shuffle<T>(items: &mut [T], choices: &mut Choices) {
     for last in (1..items.len()).rev() {
         items.swap(last, choices.place(last + 1));

@@ -1,139 +1,139 @@
-//! Twins, enumerated: a committee of four, one of whom runs twice with one key. In each phase the five instances stand in
-//! two rooms; letters are read within a room at once, and from the other room once a later phase brings both together. Every
-//! way to choose the twin and the rooms of each phase is played, so every leader of the rounds is the liar once.
+//! Exhaustive Twins testing: one of four members runs as two instances with the same key, and so can equivocate. Each
+//! phase partitions the five instances into two sides. Messages within a side are delivered, and the rest wait until a
+//! later phase connects sender and recipient. Every sequence of partitions runs with each member as the twin.
 //!
-//! Of ways that differ by the names of the two twins alone, one is played.
+//! Schedules that differ only by swapping the two twins run once.
 //!
 //! Source: Bano et al., "Twins: BFT Systems Made Robust" (OPODIS 2021).
 
 use super::stage::{Letter, Stage, Staged};
 
-/// Members of the committee.
+/// The committee size.
 const SIZE: usize = 4;
-/// The second instance of the twin.
+/// The index of the twin's second instance.
 const SECOND: usize = SIZE;
 
-/// The second room of each instance, or not; instance 0 is always in the first.
-type Rooms = [bool; SIZE + 1];
+/// For each instance, whether it is on the second side of the partition. Instance 0 is always on the first.
+type Sides = [bool; SIZE + 1];
 
-/// Which ways to part the five instances are played.
+/// The partitions of the five instances to enumerate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Partings {
-    /// All sixteen.
+    /// All sixteen partitions.
     All,
-    /// The eight in which the twins stand in different rooms, and everyone in one room.
+    /// The eight partitions that separate the twins, plus the fully connected network.
     OfTwins,
 }
 
 impl Partings {
-    fn rooms(self, twin: usize) -> Vec<Rooms> {
-        let all =
-            (0..16_u8).map(|bits| std::array::from_fn(|place| place > 0 && bits >> (place - 1) & 1 == 1));
-        let played = |rooms: &Rooms| {
-            self == Partings::All || rooms[twin] != rooms[SECOND] || *rooms == [false; SIZE + 1]
+    fn sides(self, twin: usize) -> Vec<Sides> {
+        let all = (0..16_u8)
+            .map(|bits| std::array::from_fn(|instance| instance > 0 && bits >> (instance - 1) & 1 == 1));
+        let played = |sides: &Sides| {
+            self == Partings::All || sides[twin] != sides[SECOND] || *sides == [false; SIZE + 1]
         };
         all.filter(played).collect()
     }
 }
 
-/// Which schedules are played.
+/// The set of schedules to enumerate.
 #[derive(Clone, Copy, Debug)]
 pub struct Schedules<'a> {
-    /// For each phase, how often letters are delivered before those who did not get on give up. Fewer than an engine's
-    /// view needs part the members in its midst.
+    /// For each phase, the number of delivery rounds before members that made no progress time out. With fewer rounds
+    /// than a view needs, the partition changes in the middle of the view.
     pub waves: &'a [usize],
-    /// How often letters are delivered after that, in the same rooms.
+    /// The number of delivery rounds after the timeouts, under the same partition.
     pub after: usize,
-    /// Who may stand where.
+    /// The partitions that each phase may use.
     pub partings: Partings,
 }
 
-/// What was played.
+/// The totals of an enumeration.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Played {
-    /// Schedules played to their end.
+    /// Schedules run.
     pub schedules: usize,
-    /// Those after which an honest member has decided something.
+    /// Schedules in which an honest member decided a block.
     pub decided: usize,
-    /// Those that forked the chain.
+    /// Schedules that forked the chain.
     pub forked: usize,
 }
 
-/// Plays every one of these schedules, with a fault planted in every member or none.
+/// Runs all of `schedules`. Every member runs the mutant `fault`, if given.
 pub fn play_all<E: Staged + Clone>(schedules: Schedules<'_>, fault: Option<E::Fault>) -> Played {
     let mut played = Played::default();
     for twin in 0..SIZE {
         let stage = Stage::<E>::with_twin(SIZE, twin, fault);
-        play(&stage, (twin, &schedules.partings.rooms(twin)), schedules, true, &mut played);
+        play(&stage, (twin, &schedules.partings.sides(twin)), schedules, true, &mut played);
     }
     played
 }
 
-/// Plays every continuation. While `alike`, nothing has told the twins apart yet.
+/// Runs every continuation from `stage`. `is_symmetric` is true while no partition has separated the twins.
 fn play<E: Staged + Clone>(
     stage: &Stage<E>,
-    (twin, partings): (usize, &[Rooms]),
+    (twin, partings): (usize, &[Sides]),
     schedules: Schedules<'_>,
-    alike: bool,
+    is_symmetric: bool,
     played: &mut Played,
 ) {
     let next_phase = schedules.waves.split_first().filter(|_| !forked(stage, twin));
     let Some((waves, later)) = next_phase else {
         played.schedules += 1;
         played.forked += usize::from(forked(stage, twin));
-        played.decided += usize::from(honest(twin).any(|place| !stage.decided(place).is_empty()));
+        played.decided += usize::from(honest(twin).any(|instance| !stage.decided(instance).is_empty()));
         return;
     };
-    for rooms in partings {
-        let mirrored = swapped(*rooms, twin);
-        if alike && *rooms > mirrored {
+    for sides in partings {
+        let mirrored = swapped(*sides, twin);
+        if is_symmetric && *sides > mirrored {
             continue;
         }
         let mut next = stage.clone();
-        phase(&mut next, *rooms, (*waves, schedules.after));
+        phase(&mut next, *sides, (*waves, schedules.after));
         let schedules = Schedules { waves: later, ..schedules };
-        play(&next, (twin, partings), schedules, alike && *rooms == mirrored, played);
+        play(&next, (twin, partings), schedules, is_symmetric && *sides == mirrored, played);
     }
 }
 
-/// The same rooms with the twins' names swapped; instance 0 is in the first room again.
-fn swapped(rooms: Rooms, twin: usize) -> Rooms {
-    let mut rooms = rooms;
-    rooms.swap(twin, SECOND);
-    let first = rooms[0];
-    rooms.map(|room| room != first)
+/// The partition with the twins swapped, normalized so that instance 0 is on the first side.
+fn swapped(sides: Sides, twin: usize) -> Sides {
+    let mut sides = sides;
+    sides.swap(twin, SECOND);
+    let first = sides[0];
+    sides.map(|side| side != first)
 }
 
-fn phase<E: Staged>(stage: &mut Stage<E>, rooms: Rooms, (before, after): (usize, usize)) {
-    let reached = |stage: &Stage<E>, place| (stage.status(place).view, stage.status(place).decided);
-    let started: Vec<_> = (0..=SIZE).map(|place| reached(stage, place)).collect();
-    (0..before).for_each(|_| wave(stage, rooms));
-    // Whoever did not get on gives up.
-    for (place, started) in started.into_iter().enumerate() {
-        if reached(stage, place) == started {
-            stage.fire_timers(place);
+fn phase<E: Staged>(stage: &mut Stage<E>, sides: Sides, (before, after): (usize, usize)) {
+    let reached = |stage: &Stage<E>, instance| (stage.status(instance).view, stage.status(instance).decided);
+    let started: Vec<_> = (0..=SIZE).map(|instance| reached(stage, instance)).collect();
+    (0..before).for_each(|_| wave(stage, sides));
+    // Instances that made no progress time out.
+    for (instance, started) in started.into_iter().enumerate() {
+        if reached(stage, instance) == started {
+            stage.fire_timers(instance);
         }
     }
-    (0..after).for_each(|_| wave(stage, rooms));
+    (0..after).for_each(|_| wave(stage, sides));
 }
 
-/// Delivers what lies there, and not yet what comes of it.
-fn wave<E: Staged>(stage: &mut Stage<E>, rooms: Rooms) {
-    let together = |letter: &Letter<E::Message>| rooms[letter.from] == rooms[letter.to];
-    let (read, kept) = std::mem::take(&mut stage.pool).into_iter().partition(together);
+/// One delivery round: delivers the in-flight messages that the partition allows, but not the responses to them.
+fn wave<E: Staged>(stage: &mut Stage<E>, sides: Sides) {
+    let together = |letter: &Letter<E::Message>| sides[letter.from] == sides[letter.to];
+    let (deliverable, kept) = std::mem::take(&mut stage.pool).into_iter().partition(together);
     stage.pool = kept;
-    for Letter { from, to, message } in read {
-        stage.say(from, to, message);
+    for Letter { from, to, message } in deliverable {
+        stage.inject(from, to, message);
     }
 }
 
 fn honest(twin: usize) -> impl Iterator<Item = usize> {
-    (0..SIZE).filter(move |place| *place != twin)
+    (0..SIZE).filter(move |instance| *instance != twin)
 }
 
 /// Whether two honest members have decided different blocks at one height.
 fn forked<E: Staged>(stage: &Stage<E>, twin: usize) -> bool {
     let mut chain = std::collections::BTreeMap::new();
-    let decided = honest(twin).flat_map(|place| stage.decided(place));
+    let decided = honest(twin).flat_map(|instance| stage.decided(instance));
     decided.into_iter().any(|block| *chain.entry(block.header.height).or_insert(block.id()) != block.id())
 }

@@ -1,4 +1,4 @@
-//! Known answers for what an engine puts on the wire or into its log: `consensus/vectors/<engine>-<name>.hex`.
+//! Test vectors for the encoding of each engine's messages and records: `consensus/vectors/<engine>-<name>.hex`.
 //!
 //! The files are append-only. To add new ones:
 //!
@@ -19,19 +19,19 @@ use witan_types::{
     ValidatorIndex, Wire,
 };
 
-/// Where the signatures count.
+/// The chain, group and epoch to which the vectors' signatures are bound.
 pub const INSTANCE: Instance = Instance { chain: ChainId(Hash([7; 32])), group: GroupId(1), epoch: Epoch(1) };
 /// The engines that have vectors.
 const ENGINES: [&str; 5] = ["hotstuff", "pbft", "raft", "paxos", "backup"];
 
 /// The key of a member.
-pub fn key(place: u8) -> SecretKey {
-    SecretKey::from_seed([place + 1; 32])
+pub fn key(member: u8) -> SecretKey {
+    SecretKey::from_seed([member + 1; 32])
 }
 
 /// The signatures of the first three members.
 pub fn signed(bytes: &[u8]) -> QuorumSignatures {
-    let sign = |place: u8| (ValidatorIndex(place.into()), key(place).sign_bytes(bytes));
+    let sign = |member: u8| (ValidatorIndex(member.into()), key(member).sign_bytes(bytes));
     QuorumSignatures::collect((0..3).map(sign))
 }
 
@@ -52,7 +52,7 @@ pub fn block(tag: u64) -> Arc<Block> {
     Arc::new(Block { header, payload })
 }
 
-/// The encoding, once it has been read back.
+/// Encodes `value`, and asserts that the bytes decode to the same value.
 pub fn wire<T: Wire + PartialEq + Debug>(value: &T) -> Vec<u8> {
     let bytes = value.encode();
     assert_eq!(T::decode(&bytes).as_ref(), Ok(value));
@@ -63,7 +63,7 @@ fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors")
 }
 
-/// Compares an engine's vectors, by name, with its files. No file is left that nobody reads.
+/// Compares an engine's vectors with its files, by name. Also fails if a file has no corresponding vector.
 pub fn check(engine: &str, vectors: &[(&str, Vec<u8>)]) {
     let file = |name: &str| format!("{engine}-{name}.hex");
     for (name, bytes) in vectors {

@@ -1,7 +1,8 @@
-//! Two-phase and three-phase commit with two participants that have voted yes, when the coordinator becomes unreachable.
+//! Two-phase and three-phase commit when the coordinator becomes unreachable after both participants have voted yes.
 //!
-//! The participants then run the termination protocol with those that they reach (Skeen, "Nonblocking Commit Protocols",
-//! SIGMOD 1981). Three-phase commit always terminates, but splits under a partition. Two-phase commit waits.
+//! Each participant then runs the termination protocol with the peers it can reach (Skeen, "Nonblocking Commit
+//! Protocols", SIGMOD 1981). Three-phase commit always terminates, but a partition can make the participants disagree.
+//! Two-phase commit blocks instead.
 //! [`witness`](super::witness) has the form of three-phase commit that Witan uses.
 
 use stateright::{Checker, Model, Property};
@@ -20,7 +21,7 @@ enum Stage {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct State {
     participants: [Stage; 2],
-    /// The coordinator's latest order.
+    /// The stage that the coordinator last told the participants to enter.
     order: Stage,
     has_coordinator: bool,
     is_partitioned: bool,
@@ -103,7 +104,7 @@ impl Model for Commit {
     }
 }
 
-/// The shortest way to a split, and whether a participant can block.
+/// Returns the shortest trace that violates atomicity, if any, and whether a participant can block.
 fn check(has_three_phases: bool, partitions: bool) -> (Option<Vec<Step>>, bool) {
     let checker = Commit { has_three_phases, partitions }.checker().spawn_bfs().join();
     (checker.discovery(ATOMIC).map(|path| path.into_actions()), checker.discovery(BLOCKED).is_some())

@@ -1,14 +1,14 @@
 //! Jolteon's rules with order votes: four members, one of them Byzantine.
 //!
-//! What is left to the adversary, so that the model holds more than can happen:
+//! The adversary is stronger than in reality, so the model over-approximates the engine:
 //!
-//! - The liar's votes, order votes and time-outs exist for everything, at every time. So two honest signatures make a
-//!   quorum, and no state is kept for the liar.
-//! - Every round's leader lies: in each round honest members may meet two blocks, on any certified blocks.
-//! - A certificate is known to whoever wants it as soon as it can be put together, and forgotten when that is worse. So
-//!   what a member is bound by is its promises alone, as after a crash.
-//! - A time-out certificate carries the lowest maximum that any quorum of time-outs allows, and a time-out the lowest
-//!   certificate that the rules allow: a higher one forbids more and allows nothing.
+//! - The Byzantine member signs every possible vote, order vote and timeout. Two honest signatures therefore make a
+//!   quorum, and the Byzantine member needs no state.
+//! - Every leader equivocates: in each round, honest members may receive two blocks, with any certified parents.
+//! - Any member may use or ignore a certificate as soon as enough votes exist. Only its durable safety state
+//!   (`Promises`) constrains a member, as after a crash.
+//! - A timeout reports the lowest quorum certificate that the rules allow, and a timeout certificate uses the quorum
+//!   with the lowest reports. Higher reports would only rule out more votes.
 
 use super::polls::{Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
@@ -20,14 +20,14 @@ use witan_types::{BlockId, Hash};
 
 /// Honest members.
 const HONEST: usize = 3;
-/// Honest signatures that make a quorum with the liar's.
-const ENOUGH: usize = 2;
-/// The most rounds of any setting.
+/// The number of honest signatures that make a quorum with the Byzantine member's.
+const HONEST_QUORUM: usize = 2;
+/// The maximum number of rounds in any configuration.
 const MAX_ROUNDS: usize = 4;
-/// The most blocks that honest members may meet in a round, in any setting.
+/// The maximum number of proposals per round in any configuration.
 const MAX_BLOCKS: usize = 2;
 
-/// A rule to leave out.
+/// A mutant: the safety rule to disable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Broken {
     OrderVoteWithoutLock,
@@ -37,21 +37,21 @@ enum Broken {
     VoteTwice,
     TimeoutBelowLock,
     VoteWithoutLock,
-    /// Not a mistake: the code calls it defence in depth.
+    /// Disabling this rule must not fork the chain, because the rule is only defence in depth.
     VoteBelowOrderVote,
 }
 
-/// A block: a round, from 1, and which of the round's. `None` is the base.
+/// A block, as its round (from 1) and its index among that round's proposals. `None` is the base block.
 type Id = Option<(usize, usize)>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 struct Member {
     /// `last_voted_round`, `one_chain_round`, `highest_timeout_round`.
     promises: [u8; 3],
-    /// For each round, which block it voted for; a broken rule may let it vote for both.
+    /// The blocks that the member voted for, by round. A mutant may vote for both blocks of a round.
     voted: [[bool; MAX_BLOCKS]; MAX_ROUNDS],
     ordered: [[bool; MAX_BLOCKS]; MAX_ROUNDS],
-    /// For each round given up, the round of the certificate it reported.
+    /// For each round in which the member timed out, the round of the quorum certificate that it reported.
     gave_up: [Option<u8>; MAX_ROUNDS],
 }
 
@@ -61,7 +61,7 @@ impl Member {
         Promises { last_voted_round, one_chain_round, highest_timeout_round }
     }
 
-    /// `one_chain_round`.
+    /// The member's locked round, `one_chain_round`.
     fn lock(&self) -> u64 {
         self.promises[1].into()
     }
@@ -107,7 +107,7 @@ impl Debug for Step {
 
 struct Jolteon {
     rounds: usize,
-    /// Blocks that honest members may meet in a round.
+    /// The number of different proposals that honest members may receive in a round.
     blocks: usize,
     broken: Option<Broken>,
     mistake: Option<Mistake>,
@@ -128,11 +128,11 @@ impl State {
     }
 
     fn is_certified(&self, id: Id) -> bool {
-        id.is_none_or(|(round, block)| self.count(|member| member.voted[round - 1][block]) >= ENOUGH)
+        id.is_none_or(|(round, block)| self.count(|member| member.voted[round - 1][block]) >= HONEST_QUORUM)
     }
 
     fn is_ordered(&self, (round, block): (usize, usize)) -> bool {
-        self.count(|member| member.ordered[round - 1][block]) >= ENOUGH
+        self.count(|member| member.ordered[round - 1][block]) >= HONEST_QUORUM
     }
 
     fn blocks(&self) -> impl DoubleEndedIterator<Item = (usize, usize)> + '_ {
@@ -148,13 +148,13 @@ impl State {
         self.parents[round - 1][block].unwrap()
     }
 
-    /// The time-out certificate of a round, at its lowest.
+    /// The timeout certificate for `round` with the lowest possible `high_qc_round`, if a quorum has timed out.
     fn timeout_report(&self, round: usize) -> Option<TimeoutReport> {
         let given_up = round.checked_sub(1)?;
         let mut reports: Vec<u8> =
             self.members.iter().filter_map(|member| member.gave_up[given_up]).collect();
         reports.sort_unstable();
-        let highest = *reports.get(ENOUGH - 1)?;
+        let highest = *reports.get(HONEST_QUORUM - 1)?;
         Some(TimeoutReport { round: round as u64, high_qc_round: highest.into() })
     }
 
@@ -162,8 +162,8 @@ impl State {
         Link { id: block_id(Some(id)), parent: block_id(self.parent(id)), round: id.0 as u64 }
     }
 
-    /// Whether `id` is `below` or stands on it.
-    fn stands_on(&self, id: (usize, usize), below: (usize, usize)) -> bool {
+    /// Whether `id` is `below` or a descendant of it.
+    fn extends(&self, id: (usize, usize), below: (usize, usize)) -> bool {
         let mut at = Some(id);
         while let Some(block) = at {
             if block == below {
@@ -194,7 +194,7 @@ impl Jolteon {
         rules::may_vote(&promises, round as u64, round_of(parent), timeout)
     }
 
-    /// The lowest certificate with which a member may give a round up.
+    /// The round of the lowest quorum certificate that `member` may report in a timeout for `round`.
     fn lowest_report(&self, state: &State, member: &Member, round: usize) -> Option<u64> {
         let mut promises = member.promises();
         if self.has(Broken::TimeoutBelowLock) {
@@ -219,7 +219,7 @@ impl Jolteon {
     fn agrees(&self, state: &State) -> bool {
         let finals: Vec<(usize, usize)> = state.blocks().filter(|id| self.is_final(state, *id)).collect();
         let on_one_chain = |one: &(usize, usize), other: &(usize, usize)| {
-            state.stands_on(*one, *other) || state.stands_on(*other, *one)
+            state.extends(*one, *other) || state.extends(*other, *one)
         };
         finals.iter().all(|one| finals.iter().all(|other| on_one_chain(one, other)))
     }
@@ -265,7 +265,7 @@ impl Polled for Jolteon {
             let rounds = state.blocks().filter_map(|id @ (round, block)| match mistake {
                 Mistake::OrderVoteKeepsMark => it.voted[round - 1][block].then(|| round_of(state.parent(id))),
                 Mistake::VoteKeepsMark => it.ordered[round - 1][block].then_some(round as u64),
-                // It has decided what is final below its lock. Order certificates have yet to arrive.
+                // The member has decided the final blocks below its lock. Order certificates have yet to arrive.
                 _ => Some(round as u64).filter(|round| *round < it.lock() && self.is_final(state, id)),
             });
             rounds.max().unwrap_or(0)
@@ -298,7 +298,7 @@ impl Model for Jolteon {
         for (member, it) in state.members.iter().enumerate() {
             for round in 1..=self.rounds {
                 self.add_votes(state, member, round, steps);
-                // To give the last round up would only forbid things.
+                // A timeout in the last round enables no further step, so it is not explored.
                 if round < self.rounds && it.gave_up[round - 1].is_none() {
                     let high = self.lowest_report(state, it, round);
                     steps.extend(high.map(|high| Step::TimeOut { member, round, high }));
@@ -370,16 +370,16 @@ impl Model for Jolteon {
     }
 }
 
-/// Honest members differ in nothing but what they did, and the two blocks of a round in nothing but what became of them.
+/// Symmetry reduction: honest members are interchangeable, as are the two blocks of a round.
 fn representative(state: &State) -> State {
     let mut state = state.clone();
     for round in 1..=MAX_ROUNDS {
-        let fate = |block: usize| {
+        let sort_key = |block: usize| {
             let voted = state.count(|member| member.voted[round - 1][block]);
             let ordered = state.count(|member| member.ordered[round - 1][block]);
             (state.parents[round - 1][block], voted, ordered)
         };
-        if state.parents[round - 1][1].is_some() && fate(1) < fate(0) {
+        if state.parents[round - 1][1].is_some() && sort_key(1) < sort_key(0) {
             state.swap_blocks(round);
         }
     }
@@ -406,12 +406,12 @@ fn setting(rounds: usize, blocks: usize, broken: Option<Broken>) -> Jolteon {
     Jolteon { rounds, blocks, broken, mistake: None }
 }
 
-/// Four rounds, the fewest in which every mistake can show.
+/// Asserts that the mutant forks within four rounds, the fewest that expose every mutant.
 fn forks_if(broken: Broken, blocks: usize) {
     forks(&format!("HotStuff, {broken:?}"), setting(4, blocks, Some(broken)), representative);
 }
 
-/// Every state of three rounds with two blocks each; at length, of four rounds with one, where gaps of rounds play.
+/// Checks three rounds with two blocks each. A soak run adds four rounds with one block, to cover gaps between rounds.
 fn never_forks(name: &str, broken: Option<Broken>) {
     if is_soak() {
         holds(&format!("{name}, 4 rounds of a block"), setting(4, 1, broken), representative);
@@ -460,7 +460,7 @@ fn hotstuff_forks_if_a_vote_forgets_its_lock() {
 }
 
 #[test]
-fn that_an_order_vote_ends_voting_below_it_is_only_defence_in_depth() {
+fn the_ban_on_voting_below_an_order_vote_is_only_defence_in_depth() {
     never_forks("HotStuff, voting below order votes", Some(Broken::VoteBelowOrderVote));
 }
 

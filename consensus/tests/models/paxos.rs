@@ -1,7 +1,7 @@
 //! Multi-Paxos over a chain of two blocks, with three acceptors.
 //!
-//! Leaders are separate from acceptors, and every message stays deliverable for good, which covers loss, delay and duplication.
-//! Acceptors keep their state in a crash, and a crashed leader just stops, so crashes add no states.
+//! Leaders are separate from acceptors, and every message stays deliverable forever, which covers loss, delay and
+//! duplication. Acceptors keep their state in a crash, and a crashed leader just stops, so crashes add no states.
 
 use super::polls::{FALLS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
@@ -14,7 +14,7 @@ use witan_types::ValidatorIndex;
 const QUORUM: usize = 2;
 const MAX_BALLOTS: usize = 4;
 
-/// The IDs of a chain's blocks, or 0. An ID is eight times its parent's, plus the ballot that made the block.
+/// A chain's block IDs by height; 0 means no block. An ID is eight times its parent's, plus the proposing ballot.
 pub type Chain = [u8; 2];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,9 +34,9 @@ type Report = (Chain, [u8; 2]);
 struct Acceptor {
     promised: u8,
     log: Report,
-    /// Its promise to each ballot, until that ballot has a leader.
+    /// The log that the acceptor reported in its promise to each ballot, kept until that ballot finishes phase one.
     promises: [Option<Report>; MAX_BALLOTS],
-    /// The number of blocks that it has accepted under each ballot.
+    /// The number of blocks accepted under each ballot.
     accepted: [u8; MAX_BALLOTS],
 }
 
@@ -49,7 +49,7 @@ struct State {
     has_floor_fallen: bool,
 }
 
-/// Ballots are indices here, and count from 1 in the state.
+/// A transition. `ballot` is a zero-based index, whereas ballot numbers in the state start at 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
     Promise { acceptor: usize, ballot: usize },
@@ -85,7 +85,7 @@ pub fn last_height(chain: &Chain) -> Mark {
     chain.iter().map(|id| Mark::from(*id > 0)).sum()
 }
 
-/// Whether chosen prefixes are chains, and agree.
+/// Whether every chosen prefix has valid parent links, and no two prefixes conflict.
 pub fn agree(chosen: &[&[u8]]) -> bool {
     let is_chain = |ids: &[u8]| ids.windows(2).all(|pair| pair[1] / 8 == pair[0]);
     chosen
@@ -128,7 +128,8 @@ impl Paxos {
             ballots[height..].fill(0);
         }
         if ids[height] != id || !self.has(Broken::KeepsOldBallot) {
-            (ids[height], ballots[height]) = (id, number(index));
+            ids[height] = id;
+            ballots[height] = number(index);
         }
         phase_two::inherit_ballots(ballots);
         it.promised = it.promised.max(number(index));
@@ -169,7 +170,7 @@ impl Polled for Paxos {
 
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|acceptor| match self.mistake {
-            // Acceptors take turns to lead. A leader knows at once what its ballot chose, and has yet to tell the others.
+            // Acceptors take turns to lead. Only a ballot's leader knows so far which blocks the ballot chose.
             Some(Mistake::DecidedMarks) => {
                 let led = (acceptor..self.ballots).step_by(3);
                 led.map(|index| state.accepted_by_majority(index).into()).max().unwrap_or(0)
@@ -178,7 +179,7 @@ impl Polled for Paxos {
         })
     }
 
-    /// The chosen blocks that it accepted under a ballot that chose them.
+    /// For each acceptor, the highest height at which it accepted a block under the ballot that chose the block.
     fn floors(&self, state: &State) -> Marks {
         let chosen: [u8; MAX_BALLOTS] = std::array::from_fn(|index| state.accepted_by_majority(index));
         let floor =

@@ -1,12 +1,12 @@
 //! PBFT's rules over a window of a chain, with view changes: four members, one of them Byzantine.
 //!
-//! What is left to the adversary, so that the model holds more than can happen:
+//! The adversary is stronger than in reality, so the model over-approximates the engine:
 //!
-//! - The liar's prepares and commits exist for everything, at every time: two honest signatures make a quorum. In a view
+//! - The Byzantine member signs every possible prepare and commit, so two honest signatures make a quorum. In a view
 //!   change it reports any decided block and any prepared certificates that exist, or none.
-//! - Every leader lies: at each height of a view honest members may meet either of two blocks on each parent, and each
-//!   enters a new view by whichever quorum of reports suits the adversary, not the same for all.
-//! - Whoever may give a view up does so at any time; certificates arrive at any time.
+//! - Every leader equivocates: at each height of a view, honest members may receive either of two blocks on each
+//!   parent. Each member may also enter a new view through a different quorum of reports.
+//! - Members time out at any time, and certificates arrive at any time.
 
 use super::polls::{FLOORS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, is_soak, reads_stale, violates};
@@ -19,14 +19,14 @@ use witan_types::{BlockId, Hash, Height};
 
 /// Honest members.
 const HONEST: usize = 3;
-/// Honest signatures that make a quorum with the liar's.
-const ENOUGH: usize = 2;
-/// The most heights of any setting.
+/// The number of honest signatures that make a quorum with the Byzantine member's.
+const HONEST_QUORUM: usize = 2;
+/// The maximum number of heights in any configuration.
 const MAX_HEIGHTS: usize = 3;
-/// The most views of any setting.
+/// The maximum number of views in any configuration.
 const MAX_VIEWS: usize = 3;
 
-/// A rule to leave out.
+/// A mutant: the safety rule to disable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Broken {
     OneCertificateForAll,
@@ -40,7 +40,7 @@ enum Broken {
 /// A block: the base is 0, and block `b` has the children `2b + 1` and `2b + 2`.
 type Id = u8;
 
-/// A certificate: its view and block. None is block 0.
+/// A prepared certificate: its view and block. Block 0 means no certificate.
 type Certificate = (u8, Id);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -52,16 +52,16 @@ struct Told {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 struct Member {
     view: u8,
-    /// Whether it takes part in the view, and not only asks for it.
+    /// Whether the member has entered `view`, rather than only requested it.
     entered: bool,
-    /// The block that the view starts from, and those that the view must propose again.
+    /// The block that the view starts from. `chosen` holds the blocks that the view must re-propose.
     start: Id,
     chosen: [Id; MAX_HEIGHTS],
     decided: Id,
     prepared: [[Id; MAX_HEIGHTS]; MAX_VIEWS],
     committed: [[Id; MAX_HEIGHTS]; MAX_VIEWS],
     certificates: [Certificate; MAX_HEIGHTS],
-    /// What it reported when it asked for each view.
+    /// The member's view-change report for each view that it requested.
     reports: [Option<Told>; MAX_VIEWS],
 }
 
@@ -131,8 +131,8 @@ fn link(id: Id) -> Link {
     Link { height: height(id) as Height, id: block_id(id), parent: block_id(parent(id)) }
 }
 
-fn stands_on(id: Id, below: Id) -> bool {
-    id == below || (id > 0 && stands_on(parent(id), below))
+fn extends(id: Id, below: Id) -> bool {
+    id == below || (id > 0 && extends(parent(id), below))
 }
 
 impl Told {
@@ -144,7 +144,7 @@ impl Told {
 }
 
 impl Member {
-    fn told(&self) -> Told {
+    fn reported(&self) -> Told {
         let mut prepared = self.certificates;
         prepared[..height(self.decided)].fill((0, 0));
         Told { decided: self.decided, prepared }
@@ -160,8 +160,8 @@ impl Member {
         Some(self.prepared[usize::from(self.view)][below]).filter(|id| *id > 0)
     }
 
-    /// What it prepared last at a height.
-    fn before(&self, at: usize) -> Option<(u64, BlockId)> {
+    /// The view and block of the member's latest prepare at height `at`.
+    fn last_prepare(&self, at: usize) -> Option<(u64, BlockId)> {
         let views = self.prepared.iter().enumerate().rev();
         let mut prepared = views.map(|(view, heights)| (view as u64, heights[at - 1]));
         prepared.find(|(_, id)| *id > 0).map(|(view, id)| (view, block_id(id)))
@@ -174,12 +174,12 @@ impl State {
     }
 
     fn is_prepared(&self, view: usize, id: Id) -> bool {
-        self.count(|member| member.prepared[view][height(id) - 1] == id) >= ENOUGH
+        self.count(|member| member.prepared[view][height(id) - 1] == id) >= HONEST_QUORUM
     }
 
     fn is_final(&self, id: Id) -> bool {
         let committed =
-            |view: usize| self.count(|member| member.committed[view][height(id) - 1] == id) >= ENOUGH;
+            |view: usize| self.count(|member| member.committed[view][height(id) - 1] == id) >= HONEST_QUORUM;
         (0..MAX_VIEWS).any(committed)
     }
 }
@@ -187,7 +187,7 @@ impl State {
 struct Pbft {
     heights: usize,
     views: u8,
-    /// Honest members who ever do anything: two suffice for quorums with the liar.
+    /// The number of honest members that take steps. Two suffice for a quorum with the Byzantine member.
     active: usize,
     broken: Option<Broken>,
     mistake: Option<Mistake>,
@@ -209,7 +209,7 @@ impl Pbft {
 
     fn agrees(&self, state: &State) -> bool {
         let finals = self.finals(state);
-        let on_one_chain = |one: Id, other: Id| stands_on(one, other) || stands_on(other, one);
+        let on_one_chain = |one: Id, other: Id| extends(one, other) || extends(other, one);
         finals.iter().all(|one| finals.iter().all(|other| on_one_chain(*one, *other)))
     }
 
@@ -220,13 +220,13 @@ impl Pbft {
 
     fn may_prepare(&self, state: &State, member: &Member, id: Id) -> bool {
         let at = height(id);
-        // Of two blocks on one parent, the adversary shows the first first.
-        let is_twin = id.is_multiple_of(2);
+        // Sibling blocks are symmetric, so the second is offered only after some member has prepared the first.
+        let is_second_child = id.is_multiple_of(2);
         let first_was_shown =
             || state.members.iter().any(|it| it.prepared.iter().any(|view| view[at - 1] == id - 1));
-        // Nothing that a prepare rests on comes of later views, so all prepares of a view may be thought to come before.
+        // A prepare never depends on a later view, so it suffices to explore prepares before any member enters one.
         let is_late = state.members.iter().any(|it| it.view > member.view && it.entered);
-        if is_late || !self.takes_part(member) || (is_twin && !first_was_shown()) {
+        if is_late || !self.takes_part(member) || (is_second_child && !first_was_shown()) {
             return false;
         }
         let chosen = member.chosen[at - 1];
@@ -234,11 +234,11 @@ impl Pbft {
         if self.has(Broken::PrepareWithoutParent) {
             below.id = link(id).parent;
         }
-        let before = member.before(at).filter(|_| !self.has(Broken::PrepareTwice));
+        let last_prepare = member.last_prepare(at).filter(|_| !self.has(Broken::PrepareTwice));
         let is_new = member.prepared[usize::from(member.view)][at - 1] != id;
         is_new
             && (chosen == 0 || chosen == id)
-            && rules::may_prepare(u64::from(member.view), &link(id), below, before)
+            && rules::may_prepare(u64::from(member.view), &link(id), below, last_prepare)
     }
 
     fn may_commit(&self, member: &Member, at: usize) -> bool {
@@ -249,7 +249,7 @@ impl Pbft {
         rules::may_commit(view as u64, view as u64, is_committed_below)
     }
 
-    /// What seeing a certificate changes: it is remembered, and the block committed if that is in order.
+    /// The member's state after it stores the prepared certificate at height `at`, and commits if the rules allow.
     fn certify(&self, state: &State, member: usize, at: usize) -> Option<Member> {
         let it = &state.members[member];
         let view = usize::from(it.view);
@@ -265,7 +265,7 @@ impl Pbft {
         Some(after).filter(|after| after != it)
     }
 
-    /// Everything that the liar can report when `view` begins.
+    /// Every report that the Byzantine member can prove in a view change to `view`.
     fn lies(&self, state: &State, view: u8) -> Vec<Told> {
         let mut lies: Vec<Told> = std::iter::once(0)
             .chain(self.finals(state))
@@ -278,12 +278,12 @@ impl Pbft {
                 .collect();
             let more: Vec<Told> = lies
                 .iter()
-                .filter(|told| height(told.decided) < at)
-                .flat_map(|told| {
+                .filter(|reported| height(reported.decided) < at)
+                .flat_map(|reported| {
                     exist.iter().map(|certificate| {
-                        let mut told = *told;
-                        told.prepared[at - 1] = *certificate;
-                        told
+                        let mut reported = *reported;
+                        reported.prepared[at - 1] = *certificate;
+                        reported
                     })
                 })
                 .collect();
@@ -307,36 +307,36 @@ impl Pbft {
         (id_of(start), chosen)
     }
 
-    /// How a view can begin, by any quorum of reports.
-    fn beginnings(&self, state: &State, view: u8) -> BTreeSet<(Id, [Id; MAX_HEIGHTS])> {
+    /// The starting block and re-proposed blocks of `view`, for every possible quorum of reports.
+    fn new_views(&self, state: &State, view: u8) -> BTreeSet<(Id, [Id; MAX_HEIGHTS])> {
         let mut honest: Vec<Report> = Vec::new();
-        for told in state.members.iter().filter_map(|member| member.reports[usize::from(view)]) {
-            let told = if self.has(Broken::ReportsForget) {
-                Told { prepared: Default::default(), ..told }
+        for reported in state.members.iter().filter_map(|member| member.reports[usize::from(view)]) {
+            let reported = if self.has(Broken::ReportsForget) {
+                Told { prepared: Default::default(), ..reported }
             } else {
-                told
+                reported
             };
-            honest.push(told.report());
+            honest.push(reported.report());
         }
-        let mut beginnings = BTreeSet::new();
-        if honest.len() > ENOUGH {
-            beginnings.insert(self.choose(&honest));
+        let mut new_views = BTreeSet::new();
+        if honest.len() > HONEST_QUORUM {
+            new_views.insert(self.choose(&honest));
         }
-        if honest.len() >= ENOUGH {
+        if honest.len() >= HONEST_QUORUM {
             let lies: Vec<Report> = self.lies(state, view).iter().map(Told::report).collect();
             for left_out in 0..honest.len() {
                 let mut reports = honest.clone();
-                if honest.len() > ENOUGH {
+                if honest.len() > HONEST_QUORUM {
                     reports.remove(left_out);
                 }
                 for lie in &lies {
                     reports.push(lie.clone());
-                    beginnings.insert(self.choose(&reports));
+                    new_views.insert(self.choose(&reports));
                     reports.pop();
                 }
             }
         }
-        beginnings
+        new_views
     }
 }
 
@@ -365,7 +365,7 @@ impl Polled for Pbft {
         })
     }
 
-    /// Nobody restarts here. [`super::pbft_window`] has marks that fall.
+    /// Marks never fall here, because no member restarts. [`super::pbft_window`] covers restarts.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }
@@ -391,9 +391,9 @@ impl Model for Pbft {
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
-        // The checker tries what stands last first: a view's work before what ends it.
-        let beginnings: Vec<_> = (0..self.views)
-            .map(|view| if view == 0 { BTreeSet::new() } else { self.beginnings(state, view) })
+        // The checker tries the last step first, so this order explores a member's votes before its view changes.
+        let new_views: Vec<_> = (0..self.views)
+            .map(|view| if view == 0 { BTreeSet::new() } else { self.new_views(state, view) })
             .collect();
         let finals = self.finals(state);
         for (member, it) in state.members.iter().enumerate().take(self.active) {
@@ -402,7 +402,7 @@ impl Model for Pbft {
             }
             for view in it.view..self.views {
                 if view > it.view || !it.entered {
-                    let ways = beginnings[usize::from(view)].iter();
+                    let ways = new_views[usize::from(view)].iter();
                     steps.extend(ways.map(|(start, chosen)| Step::Enter {
                         member,
                         view,
@@ -432,14 +432,20 @@ impl Model for Pbft {
             Step::GiveUp { member } => {
                 let it = &mut state.members[member];
                 assert!(rules::may_give_up(it.view.into(), u64::from(it.view) + 1), "views ascend");
-                it.reports[usize::from(it.view) + 1] = Some(it.told());
+                it.reports[usize::from(it.view) + 1] = Some(it.reported());
                 if !self.has(Broken::StayInViewGivenUp) {
-                    (it.view, it.entered, it.start, it.chosen) = (it.view + 1, false, 0, Default::default());
+                    it.view += 1;
+                    it.entered = false;
+                    it.start = 0;
+                    it.chosen = Default::default();
                 }
             }
             Step::Enter { member, view, start, chosen } => {
                 let it = &mut state.members[member];
-                (it.view, it.entered, it.start, it.chosen) = (view, true, start, chosen);
+                it.view = view;
+                it.entered = true;
+                it.start = start;
+                it.chosen = chosen;
             }
         }
         state.has_floor_fallen |= self.lowers_a_floor(last, &state);
@@ -458,7 +464,7 @@ impl Model for Pbft {
                     let again = |member: &Member| {
                         member.prepared[0][0] > 0 && member.committed[1][0] == member.prepared[0][0]
                     };
-                    state.count(again) >= ENOUGH
+                    state.count(again) >= HONEST_QUORUM
                 },
             ),
             Property::sometimes(
@@ -468,14 +474,14 @@ impl Model for Pbft {
                         member.prepared[0][0] > 0
                             && ![0, member.prepared[0][0]].contains(&member.committed[1][0])
                     };
-                    state.count(other) >= ENOUGH
+                    state.count(other) >= HONEST_QUORUM
                 },
             ),
         ])
     }
 }
 
-/// Honest members differ in nothing but what they did.
+/// Symmetry reduction: honest members are interchangeable.
 fn representative(state: &State) -> State {
     let mut state = state.clone();
     state.members.sort_unstable();
@@ -490,7 +496,7 @@ fn forks_if(broken: Broken) {
     forks(&format!("PBFT, {broken:?}"), setting(2, 3, 2, Some(broken)), representative);
 }
 
-/// Two heights with every member acting are too many to exhaust: more than twenty million.
+/// One member stays silent, because two heights with all members active have more than twenty million states.
 #[test]
 fn pbft_never_forks() {
     holds("PBFT, 2 heights, 3 views, one member silent", setting(2, 3, 2, None), representative);
@@ -516,17 +522,17 @@ fn pbft_forks_if_members_prepare_twice() {
 }
 
 #[test]
-fn pbft_forks_if_reports_forget() {
+fn pbft_forks_if_reports_omit_prepared_certificates() {
     forks_if(Broken::ReportsForget);
 }
 
 #[test]
-fn pbft_forks_if_blocks_are_prepared_on_others_than_the_accepted() {
+fn pbft_forks_if_blocks_are_prepared_on_unaccepted_parents() {
     forks_if(Broken::PrepareWithoutParent);
 }
 
 #[test]
-fn pbft_forks_if_members_go_on_in_a_view_they_gave_up() {
+fn pbft_forks_if_members_vote_in_a_view_that_they_left() {
     forks_if(Broken::StayInViewGivenUp);
 }
 

@@ -5,8 +5,8 @@
 //!   decided block to the stable one and keeps the votes.
 //! - A view ends at any time, and the next starts from any quorum of reports.
 //!
-//! All three honest members act, which [`super::pbft`] cannot exhaust for two heights. In exchange, members change views
-//! together and leaders do not equivocate; that model covers both.
+//! All three honest members are active, which takes too many states in [`super::pbft`] at two heights. To save states,
+//! members here change views together and leaders do not equivocate. The other model has neither restriction.
 
 use super::polls::{FALLS, FLOORS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, reads_stale, violates};
@@ -18,7 +18,7 @@ use witan_types::{BlockId, Hash, Height};
 
 const HONEST: usize = 3;
 /// Honest signatures that make a quorum with the Byzantine member's.
-const ENOUGH: usize = 2;
+const HONEST_QUORUM: usize = 2;
 const HEIGHTS: usize = 2;
 const WINDOW: usize = 1;
 const VIEWS: u8 = 3;
@@ -56,14 +56,14 @@ fn prepared((view, id): Certificate) -> Prepared {
 struct Member {
     stable: usize,
     decided: Id,
-    /// Whether it prepared the current view's block, by height from 1.
+    /// Whether the member prepared the current view's block, by height from 1.
     prepared: [bool; HEIGHTS],
-    /// Its last commit above the stable block, by height from 1.
+    /// The member's latest commit at each height above its stable block, by height from 1.
     commits: [Option<Certificate>; HEIGHTS],
 }
 
 impl Member {
-    /// The highest height with a commit of `oldest` or a later view, or 0.
+    /// The highest height that the member committed in view `oldest` or later, or 0.
     fn committed_since(&self, oldest: u8) -> usize {
         let counts = |commit: &Option<Certificate>| commit.is_some_and(|(view, _)| view >= oldest);
         self.commits.iter().rposition(counts).map_or(0, |index| index + 1)
@@ -75,7 +75,7 @@ struct State {
     view: u8,
     /// The height that the view starts from.
     start: usize,
-    /// The highest block that the view re-proposes, or its start.
+    /// The highest block that the view re-proposes, or its starting block if it re-proposes none.
     chosen: Id,
     members: [Member; HONEST],
     /// Honest commits of the current view, by height from 1.
@@ -167,10 +167,10 @@ impl Pbft {
         reports
     }
 
-    /// The start and the highest re-proposed block of each next view that a quorum of reports allows.
+    /// The starting height and highest re-proposed block of the next view, for every possible quorum of reports.
     fn next_views(&self, state: &State) -> BTreeSet<(usize, Id)> {
         let honest: Vec<Report> = state.members.iter().filter_map(|it| self.report(it)).collect();
-        let mut quorums = if honest.len() > ENOUGH { vec![honest.clone()] } else { Vec::new() };
+        let mut quorums = if honest.len() > HONEST_QUORUM { vec![honest.clone()] } else { Vec::new() };
         for byzantine in Pbft::byzantine_reports(state) {
             for (first, one) in honest.iter().enumerate() {
                 let with = |other: &Report| vec![one.clone(), other.clone(), byzantine.clone()];
@@ -208,7 +208,7 @@ impl Polled for Pbft {
         state.members.each_ref().map(|it| it.committed_since(oldest).max(height(it.decided)) as Mark)
     }
 
-    /// The mark after a restart.
+    /// The mark that each member would report after a restart.
     fn floors(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| it.committed_since(0).max(it.stable) as Mark)
     }
@@ -253,14 +253,14 @@ impl Model for Pbft {
         match step {
             Step::Prepare { member, at } => {
                 state.members[member].prepared[at - 1] = true;
-                if state.members.iter().filter(|it| it.prepared[at - 1]).count() >= ENOUGH {
+                if state.members.iter().filter(|it| it.prepared[at - 1]).count() >= HONEST_QUORUM {
                     state.certificates.insert((last.view, last.block(at)));
                 }
             }
             Step::Commit { member, at } => {
                 state.members[member].commits[at - 1] = Some((last.view, last.block(at)));
-                state.commits[at - 1] = ENOUGH.min(last.commits[at - 1] + 1);
-                if state.commits[at - 1] == ENOUGH {
+                state.commits[at - 1] = HONEST_QUORUM.min(last.commits[at - 1] + 1);
+                if state.commits[at - 1] == HONEST_QUORUM {
                     state.finals.insert(last.block(at));
                 }
             }
@@ -275,7 +275,9 @@ impl Model for Pbft {
                 it.decided = ancestor(it.decided, it.stable);
             }
             Step::NextView { start, chosen } => {
-                (state.view, state.start, state.chosen) = (last.view + 1, start, chosen);
+                state.view = last.view + 1;
+                state.start = start;
+                state.chosen = chosen;
                 state.commits = Default::default();
                 state.members.iter_mut().for_each(|it| it.prepared = Default::default());
             }
@@ -300,7 +302,7 @@ impl Model for Pbft {
                 state.members.iter().any(|it| height(state.chosen) > it.stable + WINDOW)
             }),
             Property::sometimes("the last view decides the last height", |_: &Pbft, state: &State| {
-                state.view + 1 == VIEWS && state.commits[HEIGHTS - 1] == ENOUGH
+                state.view + 1 == VIEWS && state.commits[HEIGHTS - 1] == HONEST_QUORUM
             }),
             Property::sometimes(FALLS, |model: &Pbft, state: &State| {
                 let restarted = |member: usize| model.next_state(state, Step::Restart { member }).unwrap();

@@ -1,17 +1,17 @@
 //! The poll rule of strict reads ([`marks`]), as properties of every engine's model.
 //!
-//! A read may begin in any state, and each member may answer in any later one. A reader in the state would multiply the
-//! states, so each model names a *floor* for every member instead, and the checker verifies three things:
+//! A read may begin in any state, and each member may answer in any later state. Modelling the reader would multiply
+//! the states, so each model instead defines a *floor*, a lower bound on a member's marks. The checker verifies:
 //!
 //! 1. No step lowers a floor.
 //! 2. No mark is below its member's floor.
-//! 3. The floors of every quorum require every final block.
+//! 3. If any quorum answers with its floors, the required mark covers every final block.
 //!
-//! By 1 and 2, an answer is at least its member's floor when the read began. Higher answers never require less, so by 3 the
-//! read is fresh. The argument holds for any floors that pass, so they need not be trusted.
+//! By 1 and 2, an answer is at least its member's floor when the read began. Higher answers never lower the required
+//! mark, so by 3 the read is fresh. Any floors that pass the checks will do, so their definition need not be trusted.
 //!
-//! `tests/marks.rs` checks the two facts about [`marks::required`] that this uses: it is monotonic, and no quorum requires
-//! less than all members together. A Byzantine member therefore does most harm by answering 0.
+//! `tests/marks.rs` checks the two facts about [`marks::required`] that this uses: it is monotonic, and no quorum
+//! requires less than all members together. A Byzantine member therefore does most harm by answering 0.
 
 use stateright::{Model, Property};
 use witan_consensus::marks::{self, Mark};
@@ -47,7 +47,7 @@ pub enum Mistake {
 
 /// A model whose members are polled.
 pub trait Polled: Model {
-    /// False if a rule of consensus is broken, and the search is for a fork alone.
+    /// Whether to check strict reads. False under a consensus mutant, where the search is only for a fork.
     fn is_polled(&self) -> bool;
 
     /// The mistake in the poll rule, if any.
@@ -56,20 +56,20 @@ pub trait Polled: Model {
     /// The result of `Engine::mark` at each honest member.
     fn marks(&self, state: &Self::State) -> Marks;
 
-    /// A bound on each member's present and future marks.
+    /// A lower bound on each member's current and future marks.
     fn floors(&self, state: &Self::State) -> Marks;
 
     /// Whether a step on the way to this state [lowered a floor](Polled::lowers_a_floor).
     fn has_floor_fallen(state: &Self::State) -> bool;
 
-    /// The least that any reader requires, given these honest answers.
+    /// The lowest mark that any reader could require, given these answers from the honest members.
     fn required(&self, state: &Self::State, answers: Marks) -> Option<Mark>;
 
-    /// The mark of the newest final block, or 0. Final blocks form one chain along which marks ascend, so a ledger that has
-    /// reached it holds them all.
+    /// The mark of the newest final block, or 0. Marks increase along the chain, so a ledger that has reached this mark
+    /// holds every final block.
     fn newest_final(&self, state: &Self::State) -> Mark;
 
-    /// Every step records this in its state. It is never true in a correct model, so it adds no states.
+    /// Whether a step lowers any floor. Storing this adds no states to a correct model, where it is always false.
     fn lowers_a_floor(&self, last: &Self::State, next: &Self::State) -> bool {
         self.is_polled() && !are_at_least(self.floors(next), self.floors(last))
     }
@@ -88,7 +88,7 @@ pub trait Polled: Model {
         marks::required(answers.into_iter().chain([0]), self.marks_needed(3))
     }
 
-    /// The model's own properties, and those of polls.
+    /// Adds the strict-read properties to the model's own `properties`.
     fn with_polls(&self, mut properties: Vec<Property<Self>>) -> Vec<Property<Self>> {
         if self.is_polled() {
             properties.extend([
@@ -109,14 +109,14 @@ fn keeps_floors<M: Polled>(model: &M, state: &M::State) -> bool {
     !M::has_floor_fallen(state) && are_at_least(model.marks(state), model.floors(state))
 }
 
-/// A mutant answers with its marks, so that a counterexample is a stale read and not just a floor that is too low.
+/// Checks condition 3. Mutants use actual marks, so that a counterexample is a stale read and not just a low floor.
 fn is_fresh<M: Polled>(model: &M, state: &M::State) -> bool {
     let newest = model.newest_final(state);
     let answers = || if model.mistake().is_some() { model.marks(state) } else { model.floors(state) };
     newest == 0 || model.required(state, answers()).is_none_or(|required| required >= newest)
 }
 
-/// [`is_fresh`] would also hold if nothing were final, no poll ended, or every mark were high.
+/// Guards against [`is_fresh`] holding vacuously: with no final block, no completed poll, or only high marks.
 fn is_tight<M: Polled>(model: &M, state: &M::State) -> bool {
     let marks = model.marks(state);
     if !marks.contains(&0) || marks == [0; 3] {
@@ -125,5 +125,5 @@ fn is_tight<M: Polled>(model: &M, state: &M::State) -> bool {
     model.required(state, marks).is_some_and(|required| required > 0 && required == model.newest_final(state))
 }
 
-/// Name of the property that shows why marks are not their own floors.
+/// Name of the property that a mark can decrease, which is why marks cannot serve as floors.
 pub const FALLS: &str = "a member's mark falls, and a block is final";

@@ -1,7 +1,7 @@
 //! Primary-backup with three members and a chain of two blocks.
 //!
-//! Any member may suspect any other at any time, and learns views in any order. Every proposal stays deliverable for good. A
-//! primary sends blocks before it writes them, and loses the unwritten ones when it restarts.
+//! Any member may suspect any other at any time, and learns views in any order. Every proposal stays deliverable
+//! forever. A primary sends blocks before it writes them, and loses the unwritten blocks when it restarts.
 
 use super::paxos::{Chain, agree, extend, last_height};
 use super::polls::{FALLS, Marks, Mistake, Polled};
@@ -21,13 +21,13 @@ enum Broken {
     CountsUnwritten,
 }
 
-/// A primary's life under one ballot.
+/// A primary's proposals under one ballot. A restart begins a new run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Run {
     /// An index into the views, and the attempt.
     ballot: (usize, u64),
     chain: Chain,
-    /// The number of its blocks that each member has written.
+    /// The number of this run's blocks that each member has written.
     accepted: [u8; 3],
 }
 
@@ -48,7 +48,7 @@ enum Step {
         reporter: u16,
         suspect: u16,
     },
-    /// The view's primary learns of it, or restarts in it.
+    /// The primary of `view` starts a run, on learning of the view or after a restart.
     Lead {
         view: usize,
     },
@@ -121,8 +121,8 @@ impl Polled for PrimaryBackup {
         state.has_floor_fallen
     }
 
-    /// The written log, which is the least that a member can answer. The engine's primary adds its unwritten blocks, and a
-    /// member that knows of its removal does not answer.
+    /// The height of each member's durable log, the lowest mark that it can report. In the real engine, the primary
+    /// also counts unwritten blocks, and a member that knows of its removal does not answer.
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|member| match self.mistake {
             // A primary knows at once what is decided, and has yet to tell its backups.
@@ -134,7 +134,7 @@ impl Polled for PrimaryBackup {
         })
     }
 
-    /// The blocks that were decided in a view with this member.
+    /// For each member, the highest height decided in a view that includes the member.
     fn floors(&self, state: &State) -> Marks {
         state.runs.iter().fold([0; 3], |floors, run| {
             let (members, decided) = (state.views[run.ballot.0].1, state.written_by_all(run));
@@ -230,7 +230,8 @@ impl Model for PrimaryBackup {
                     log[height..].fill(0);
                     log[..=height].copy_from_slice(&chain[..=height]);
                 }
-                (*promised, accepted[member]) = (proposal.max(*promised), accepted[member] + 1);
+                *promised = proposal.max(*promised);
+                accepted[member] += 1;
             }
         }
         state.has_floor_fallen |= self.lowers_a_floor(last, &state);

@@ -1,14 +1,14 @@
 //! Raft's rules: three members, one of which crashes once.
 //!
-//! What is left to the adversary, so that the model holds more than can happen:
+//! The adversary is stronger than in reality, so the model over-approximates the engine:
 //!
-//! - Whoever is not the leader stands for election at any time; messages are delayed and said again without end. So a
-//!   candidacy can be answered, and any part of a leader's log be taken, at any later time.
-//! - Entries are taken one by one: a message of several does what several messages do.
-//! - Leaders are given entries at any time, and count what a quorum holds at any time.
+//! - Any non-leader may start an election at any time. Messages are delayed and duplicated without limit, so a vote
+//!   request or any part of a leader's log may arrive at any later time.
+//! - Followers append one entry at a time, since a batch is equivalent to several messages.
+//! - Leaders create entries and advance their commit index at any time.
 //!
-//! Members do not lie. What is on disk outlasts the crash: ballots, and entries but for those that a leader made and did not write yet,
-//! though others may have them. Leading and what is known to be committed does not.
+//! No member is Byzantine. The term, vote and log survive a crash, except for entries that a leader has not yet
+//! written, even if followers already have them. Leadership and the commit index are lost.
 
 use super::polls::{FALLS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
@@ -20,12 +20,12 @@ use witan_types::{Height, ValidatorIndex};
 
 const MEMBERS: usize = 3;
 const QUORUM: usize = 2;
-/// The most terms of any setting.
+/// The maximum number of terms in any configuration.
 const MAX_TERMS: usize = 4;
-/// The most entries of any setting.
+/// The maximum log length in any configuration.
 const MAX_ENTRIES: usize = 3;
 
-/// A rule to leave out.
+/// A mutant: the safety rule to disable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Broken {
     CommitOlderTerm,
@@ -35,10 +35,10 @@ enum Broken {
     CountUnwritten,
 }
 
-/// An entry: its term, and who made it, for a broken rule may let two lead a term. Term 0 is no entry.
+/// An entry: its term and its proposer, since a mutant may elect two leaders in a term. Term 0 means no entry.
 type Entry = (u8, u8);
 
-/// A log; what is beyond its end is no entry.
+/// A log, padded with entries of term 0.
 type Log = [Entry; MAX_ENTRIES];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -46,19 +46,19 @@ struct Member {
     term: u8,
     vote: Option<u8>,
     log: Log,
-    /// So many of its entries are on disk.
+    /// The number of log entries that are on disk.
     written: u8,
     commit: u8,
     is_candidate: bool,
     is_leader: bool,
 }
 
-/// A member's candidacy in a term, and what it said as leader.
+/// A member's campaign in a term, and its state as leader if it won.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 struct Candidacy {
     end: (u8, u8),
     votes: [bool; MEMBERS],
-    /// If it won: its log, what it knows others to hold, and what it called committed.
+    /// The leader's log, or `None` until it wins. `held` has its match indices, and `commit` its commit index.
     log: Option<Log>,
     held: [u8; MEMBERS],
     commit: u8,
@@ -112,11 +112,11 @@ fn end(log: &Log) -> End {
     End { term: term.into(), height: length as Height }
 }
 
-fn index(place: usize) -> ValidatorIndex {
-    ValidatorIndex(u16::try_from(place).unwrap())
+fn index(member: usize) -> ValidatorIndex {
+    ValidatorIndex(u16::try_from(member).unwrap())
 }
 
-fn small(number: usize) -> u8 {
+fn to_u8(number: usize) -> u8 {
     u8::try_from(number).unwrap()
 }
 
@@ -125,10 +125,13 @@ impl Member {
         Ballot { term: self.term.into(), vote: self.vote.map(|vote| index(vote.into())) }
     }
 
-    /// Hears of a term.
-    fn follow(&mut self, term: u8) {
+    /// Adopts `term` and becomes a follower, if `term` is higher than the current term.
+    fn observe_term(&mut self, term: u8) {
         if term > self.term {
-            (self.term, self.vote, self.is_candidate, self.is_leader) = (term, None, false, false);
+            self.term = term;
+            self.vote = None;
+            self.is_candidate = false;
+            self.is_leader = false;
         }
     }
 }
@@ -160,7 +163,7 @@ impl Raft {
         !candidacy.votes[member] && rules::may_vote(ballot, own, term as u64, index(candidate), theirs)
     }
 
-    /// What a member is after it took a leader's entry right after `after`, or its word that there is none yet.
+    /// The state after `member` receives the leader's entry at height `after + 1`, or a heartbeat if there is none.
     fn take(&self, state: &State, member: usize, term: usize, leader: usize, after: usize) -> Option<State> {
         let candidacy = state.candidacies[term - 1][leader].as_ref()?;
         let theirs = candidacy.log?;
@@ -170,7 +173,7 @@ impl Raft {
         }
         let mut next = state.clone();
         let it = &mut next.members[member];
-        it.follow(small(term));
+        it.observe_term(to_u8(term));
         it.is_candidate = false;
         let matches = after == 0 || it.log[after - 1] == theirs[after - 1];
         let fits = after <= length(&it.log);
@@ -186,16 +189,16 @@ impl Raft {
                 }
                 held += 1;
             }
-            // It says so once all of that is written.
-            it.written = small(length(&it.log));
-            it.commit = it.commit.max(candidacy.commit.min(small(held)));
+            // The follower acknowledges only once its whole log is durable.
+            it.written = to_u8(length(&it.log));
+            it.commit = it.commit.max(candidacy.commit.min(to_u8(held)));
             let known = &mut next.candidacies[term - 1][leader].as_mut()?.held[member];
-            *known = (*known).max(small(held));
+            *known = (*known).max(to_u8(held));
         }
         Some(next)
     }
 
-    /// How far a leader may call its log committed.
+    /// The index to which `leader` may advance its commit index, if any.
     fn committable(&self, state: &State, leader: usize) -> Option<u8> {
         let it = &state.members[leader];
         let term = usize::from(it.term).checked_sub(1).filter(|_| it.is_leader)?;
@@ -207,12 +210,12 @@ impl Raft {
         let last = usize::try_from(height).unwrap().checked_sub(1)?;
         let entry_term = it.log[last].0;
         let may = self.has(Broken::CommitOlderTerm) || rules::may_commit(entry_term.into(), it.term.into());
-        Some(small(last + 1)).filter(|height| may && *height > it.commit && *height > candidacy.commit)
+        Some(to_u8(last + 1)).filter(|height| may && *height > it.commit && *height > candidacy.commit)
     }
 }
 
 impl State {
-    /// Each log that a leader called committed, up to where it did, with its term.
+    /// Each leader's term and the committed prefix of its log.
     fn committed(&self) -> impl Iterator<Item = (usize, Vec<Entry>)> + '_ {
         self.leaders().map(|(term, candidacy, log)| (term, log[..usize::from(candidacy.commit)].to_vec()))
     }
@@ -231,7 +234,7 @@ impl State {
         committed.iter().all(|one| committed.iter().all(|other| same(one, other)))
     }
 
-    /// Whoever leads a later term holds what was committed in an earlier one (section 5.4.3).
+    /// Leader completeness: a leader holds every entry committed in an earlier term (Raft paper, section 5.4.3).
     fn is_complete(&self) -> bool {
         self.committed().all(|(term, log)| {
             self.leaders().all(|(later, _, theirs)| later <= term || theirs.starts_with(&log))
@@ -260,8 +263,8 @@ impl Polled for Raft {
         })
     }
 
-    /// The written entries that a leader of the member's term, or of an earlier one, has committed. A member that has not
-    /// heard of that term can still lose them to an older leader.
+    /// Counts each member's durable entries that were committed in its current term or earlier. Entries committed in a
+    /// later term do not count, because an older leader can still overwrite the member's copy.
     fn floors(&self, state: &State) -> Marks {
         let mut floors = [0; MEMBERS];
         for (term, candidacy, log) in state.leaders().filter(|(_, it, _)| it.commit > 0) {
@@ -342,9 +345,10 @@ impl Model for Raft {
         match step {
             Step::Stand { member } => {
                 let it = &mut state.members[member];
-                it.follow(it.term + 1);
-                it.written = small(length(&it.log));
-                (it.vote, it.is_candidate) = (Some(small(member)), true);
+                it.observe_term(it.term + 1);
+                it.written = to_u8(length(&it.log));
+                it.vote = Some(to_u8(member));
+                it.is_candidate = true;
                 let End { term, height } = end(&it.log);
                 let end = (u8::try_from(term).unwrap(), u8::try_from(height).unwrap());
                 let mut candidacy = Candidacy { end, ..Candidacy::default() };
@@ -353,24 +357,25 @@ impl Model for Raft {
             }
             Step::Vote { member, term, candidate } => {
                 let it = &mut state.members[member];
-                it.follow(small(term));
-                it.written = small(length(&it.log));
-                it.vote = Some(small(candidate));
+                it.observe_term(to_u8(term));
+                it.written = to_u8(length(&it.log));
+                it.vote = Some(to_u8(candidate));
                 state.candidacies[term - 1][candidate].as_mut()?.votes[member] = true;
             }
             Step::Lead { member } => {
                 let it = &mut state.members[member];
-                (it.is_candidate, it.is_leader) = (false, true);
+                it.is_candidate = false;
+                it.is_leader = true;
                 state.candidacies[usize::from(it.term) - 1][member].as_mut()?.log = Some(it.log);
             }
             Step::Make { leader } => {
                 let it = &mut state.members[leader];
-                it.log[length(&it.log)] = (it.term, small(leader));
+                it.log[length(&it.log)] = (it.term, to_u8(leader));
                 state.candidacies[usize::from(it.term) - 1][leader].as_mut()?.log = Some(it.log);
             }
             Step::Write { leader } => {
                 let it = &mut state.members[leader];
-                it.written = small(length(&it.log));
+                it.written = to_u8(length(&it.log));
             }
             Step::Take { member, term, leader, after } => {
                 state = self.take(last, member, term, leader, after)?;
@@ -384,7 +389,9 @@ impl Model for Raft {
             Step::Crash { member } => {
                 let it = &mut state.members[member];
                 it.log[usize::from(it.written)..].fill((0, 0));
-                (it.commit, it.is_candidate, it.is_leader) = (0, false, false);
+                it.commit = 0;
+                it.is_candidate = false;
+                it.is_leader = false;
                 state.crashed = true;
             }
         }
@@ -414,21 +421,21 @@ impl Model for Raft {
     }
 }
 
-/// The smallest of the states that differ in nothing but who is who.
+/// Symmetry reduction: the smallest state over all permutations of the members.
 fn representative(state: &State) -> State {
     const ORDERS: [[usize; MEMBERS]; 6] = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
     ORDERS.iter().map(|order| renamed(state, order)).min().unwrap()
 }
 
-/// The state with each member `m` called `order[m]`.
+/// The state with each member `m` renumbered to `order[m]`.
 fn renamed(state: &State, order: &[usize; MEMBERS]) -> State {
-    let called = |member: u8| small(order[usize::from(member)]);
-    let log = |log: Log| log.map(|(term, by)| if term > 0 { (term, called(by)) } else { (0, 0) });
+    let rename = |member: u8| to_u8(order[usize::from(member)]);
+    let log = |log: Log| log.map(|(term, by)| if term > 0 { (term, rename(by)) } else { (0, 0) });
     let State { crashed, has_floor_fallen, .. } = *state;
     let mut after = State { crashed, has_floor_fallen, ..State::default() };
     for member in 0..MEMBERS {
         let it = state.members[member];
-        after.members[order[member]] = Member { vote: it.vote.map(called), log: log(it.log), ..it };
+        after.members[order[member]] = Member { vote: it.vote.map(rename), log: log(it.log), ..it };
         for term in 0..MAX_TERMS {
             let renamed = state.candidacies[term][member].map(|it| {
                 let mut renamed = Candidacy { log: it.log.map(log), ..it };
@@ -448,7 +455,7 @@ fn setting(terms: usize, entries: usize) -> Raft {
     Raft { terms, entries, crashes: true, broken: None, mistake: None }
 }
 
-/// With three members it takes four terms to come to figure 8. To see what was not written, one must crash.
+/// The Raft paper's figure 8 needs four terms with three members, and `CountUnwritten` needs a crash.
 fn forks_if(broken: Broken) {
     let (terms, entries) = if broken == Broken::CommitOlderTerm { (4, 1) } else { (3, 2) };
     let model =
@@ -485,7 +492,7 @@ fn raft_forks_if_leaders_count_what_they_did_not_write() {
 }
 
 #[test]
-fn raft_forks_if_entries_are_taken_without_the_one_before() {
+fn raft_forks_if_appends_skip_the_previous_entry_check() {
     forks_if(Broken::AppendWithoutMatch);
 }
 

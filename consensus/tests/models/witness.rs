@@ -81,7 +81,7 @@ enum Mutant {
     NoDecline,
     /// Clients are told of an abort verdict at once.
     AbortIsFinalAtRoot,
-    /// A shard that confirmed a verdict before its prepare does not get it again.
+    /// The root group does not resend a verdict to a shard that confirmed it before receiving the prepare.
     VerdictIsSentOnce,
 }
 
@@ -289,7 +289,7 @@ impl Model for Witness {
                     state.told.contains(&commits)
                         || state.shards.iter().any(|it| it.1 == Stage::Ended { commits })
                 };
-                // A participant that is idle after the commit has lost its part.
+                // A participant that is idle or in another attempt after the commit has lost its writes.
                 let is_lost = |(attempt, stage): &(Attempt, Stage)| {
                     *stage == Stage::Idle || *attempt != state.shards[0].0
                 };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::str::FromStr;
 
-/// A command. What it means takes its parts out; what is left over is a mistake in the script.
+/// A parsed command. Its handler consumes the arguments, and any that remain are an error in the script.
 #[derive(Clone, Debug)]
 pub struct Command {
     /// The first word.
@@ -13,7 +13,7 @@ pub struct Command {
 }
 
 impl Command {
-    /// Reads a line. None if it is empty or a comment.
+    /// Parses a line. Returns `None` for a blank line or a comment.
     pub fn read(line: &str) -> Result<Option<Command>, String> {
         let text = line.split('#').next().unwrap_or_default();
         let (mut words, mut options) = (VecDeque::new(), BTreeMap::new());
@@ -45,24 +45,24 @@ impl Command {
         self.options.remove(key)
     }
 
-    /// Takes an option that must be there.
+    /// Takes a required option.
     pub fn needed(&mut self, key: &str) -> Result<String, String> {
         self.option(key).ok_or_else(|| format!("{key}= is missing"))
     }
 
-    /// Takes an option that is a number, if it is there.
+    /// Takes an option, if present, and parses it as a number.
     pub fn number<N: FromStr>(&mut self, key: &str) -> Result<Option<N>, String> {
         let parse = |text: String| text.parse().map_err(|_| format!("{key}={text} is no number"));
         self.option(key).map(parse).transpose()
     }
 
-    /// Takes an option that is a list of members, if it is there.
+    /// Takes an option, if present, and parses it as a comma-separated list of members.
     pub fn members(&mut self, key: &str, size: usize) -> Result<Option<Vec<usize>>, String> {
         let list = self.option(key);
         list.map(|list| list.split(',').map(|name| member(name, size)).collect()).transpose()
     }
 
-    /// Fails if anything is left.
+    /// Fails if any word or option has not been consumed.
     pub fn end(&self) -> Result<(), String> {
         match self.words.iter().chain(self.options.keys()).next() {
             None => Ok(()),
@@ -71,8 +71,8 @@ impl Command {
     }
 }
 
-/// The place of `n0`, `n1` and so on.
+/// Parses a member's name (`n0`, `n1` and so on) into its index.
 pub fn member(name: &str, size: usize) -> Result<usize, String> {
-    let place = name.strip_prefix('n').and_then(|place| place.parse().ok()).filter(|place| *place < size);
-    place.ok_or_else(|| format!("{name} is no member"))
+    let index = name.strip_prefix('n').and_then(|index| index.parse().ok()).filter(|index| *index < size);
+    index.ok_or_else(|| format!("{name} is no member"))
 }

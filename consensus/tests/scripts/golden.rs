@@ -1,18 +1,18 @@
-//! Stories in files: blocks of commands, each followed by `---` and the outputs that they must have.
+//! The runner for golden scripts: blocks of commands, each followed by `---` and the expected outputs.
 
 use super::command::Command;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Set to write the outputs of all scripts anew instead of comparing them.
+/// Set this environment variable to regenerate the scripts' outputs instead of comparing them.
 const WRITE: &str = "WITAN_WRITE_SCRIPTS";
 
-/// Stands between commands and outputs.
+/// The line between commands and their outputs.
 const SEPARATOR: &str = "---";
 
-/// What runs commands.
+/// An interpreter of script commands.
 pub trait Player {
-    /// Runs one, and returns the lines to show for it.
+    /// Runs a command, and returns its output lines.
     fn run(&mut self, command: Command) -> Result<Vec<String>, String>;
 }
 
@@ -20,13 +20,13 @@ fn folder_of(engine: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts").join(engine)
 }
 
-/// Whether a script still comes out as written: whoever asks has planted a mistake in the player.
+/// Whether a script produces its expected outputs. Never rewrites the script, so `player` may run a mutant.
 pub fn holds(engine: &str, script: &str, player: &mut impl Player) -> bool {
     let text = fs::read_to_string(folder_of(engine).join(script).with_extension("txt")).unwrap();
     play(&text, player).is_ok_and(|played| played == text)
 }
 
-/// Replays every script of an engine, each with a new player, and fails with all that went wrong.
+/// Replays every script of an engine, each with a new player, and reports all failures together.
 pub fn replay_all<P: Player>(engine: &str, player: impl Fn() -> P) {
     let folder = folder_of(engine);
     let entries = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
@@ -58,7 +58,7 @@ fn replay(path: &Path, player: &mut impl Player) -> Result<(), String> {
     Err(format!("{}\n(wanted? {WRITE}=1 writes it anew)", difference(&text, &played)))
 }
 
-/// The script with the outputs that its commands have now.
+/// Runs a script, and returns its text with the actual outputs in place of the expected outputs.
 fn play(text: &str, player: &mut impl Player) -> Result<String, String> {
     let mut played = String::new();
     let mut output: Vec<String> = Vec::new();
@@ -84,7 +84,7 @@ fn play(text: &str, player: &mut impl Player) -> Result<String, String> {
     if output.is_empty() { Ok(played) } else { Err(format!("ends without {SEPARATOR}")) }
 }
 
-/// Where the two part, with a few lines before.
+/// Formats the first difference between the texts, with a few lines of context.
 fn difference(expected: &str, actual: &str) -> String {
     let (expected, actual): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), actual.lines().collect());
     let same = expected.iter().zip(&actual).take_while(|(one, other)| one == other).count();

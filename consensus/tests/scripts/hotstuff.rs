@@ -1,9 +1,9 @@
-//! HotStuff in its stories' words.
+//! The script adapter for HotStuff.
 //!
-//! Messages: `proposal`, `vote`, `order` (an order vote), `timeout`, `certificates`, `hello`, `fetch`, `blocks`, `gone`.
+//! Messages: `proposal`, `vote`, `order` (order vote), `timeout`, `certificates`, `hello`, `fetch`, `blocks`, `gone`.
 //! Timers: `timeout`, `resend`, `fetch`.
 //!
-//! What liars say. Certificates are put together from what was said before, so a liar has those of a quorum:
+//! `forge` sends a Byzantine message. Its certificates are assembled from the signatures in earlier messages:
 //!
 //! ```text
 //! forge n1 proposal r=1 on=base [time=2] [tc=2] [claim=5]    a block, later than its parent by `time` ms
@@ -13,7 +13,7 @@
 //! forge n1 certificates high=101@1 [tc=2] [order=101@1] [claim=5]
 //! ```
 //!
-//! `claim` changes the round of the quorum certificate, under the same signatures.
+//! `claim` falsifies the round of the quorum certificate, and keeps its signatures.
 
 use super::command::Command;
 use super::told::{Names, Scene, Told};
@@ -97,7 +97,7 @@ impl Told for HotStuff {
                 Record::Block(block) => words.push(format!("block {}", names.of(block.id()))),
                 Record::Safety(state) => {
                     let old = last.replace((**state).clone());
-                    words.extend(promised(old.as_ref(), state, names));
+                    words.extend(describe_changes(old.as_ref(), state, names));
                 }
             }
         }
@@ -160,8 +160,8 @@ fn state(record: &Record) -> Option<&SafetyState> {
     }
 }
 
-/// What a state says that the one before did not.
-fn promised(old: Option<&SafetyState>, new: &SafetyState, names: &Names) -> Vec<String> {
+/// Describes the changes from the `old` safety state to the `new`.
+fn describe_changes(old: Option<&SafetyState>, new: &SafetyState, names: &Names) -> Vec<String> {
     let old = old.cloned().unwrap_or_else(|| SafetyState::of_base(BlockId::default()));
     let mut words = Vec::new();
     if let Some(it) = new.last_proposed.as_ref().filter(|_| new.last_proposed != old.last_proposed) {
@@ -182,23 +182,23 @@ fn promised(old: Option<&SafetyState>, new: &SafetyState, names: &Names) -> Vec<
     words
 }
 
-/// The first signature of each author of what `part` picks.
+/// Collects each sender's first signature from the messages that `part` selects. Also returns the first match's round.
 fn signatures(
     scene: &Scene<HotStuff>,
     part: impl Fn(&Message) -> Option<(Round, BlockId, Signature)>,
 ) -> (Option<Round>, QuorumSignatures) {
     let parts: Vec<_> =
-        scene.said.iter().filter_map(|(author, message)| part(message).map(|part| (*author, part))).collect();
+        scene.sent.iter().filter_map(|(author, message)| part(message).map(|part| (*author, part))).collect();
     let round = parts.first().map(|(_, (round, _, _))| *round);
     let signed = parts.iter().map(|(author, (_, _, signature))| (index(*author), *signature));
     (round, QuorumSignatures::collect(signed))
 }
 
-fn index(place: usize) -> ValidatorIndex {
-    ValidatorIndex(u16::try_from(place).unwrap())
+fn index(member: usize) -> ValidatorIndex {
+    ValidatorIndex(u16::try_from(member).unwrap())
 }
 
-/// A block's certificate, from all votes ever said for it.
+/// Builds a block's quorum certificate from all votes sent for it so far.
 fn certificate(scene: &Scene<HotStuff>, id: BlockId) -> QuorumCertificate {
     let (round, signatures) = signatures(scene, |message| match message {
         Message::Vote(it) if it.block == id => Some((it.round, it.block, it.signature)),
@@ -220,10 +220,10 @@ fn claimed(command: &mut Command, qc: QuorumCertificate) -> Result<QuorumCertifi
     Ok(QuorumCertificate { round, ..qc })
 }
 
-/// A round's time-out certificate, from all time-outs ever said in it.
+/// Builds a round's timeout certificate from all timeouts sent for it so far.
 fn timeout_certificate(scene: &Scene<HotStuff>, round: Round) -> Result<TimeoutCertificate, String> {
     let mut by_author: BTreeMap<usize, &Timeout> = BTreeMap::new();
-    for (author, message) in &scene.said {
+    for (author, message) in &scene.sent {
         if let Message::Timeout(timeout) = message
             && timeout.round == round
         {

@@ -1,10 +1,10 @@
-//! PBFT in its stories' words.
+//! The script adapter for PBFT.
 //!
-//! Messages: `proposal` (a pre-prepare), `prepare`, `commit`, `viewchange`, `newview`, `final`, `hello`, `fetch`, `blocks`,
-//! `gone`. A prepare `as chosen` is of a block that the new view proposes again: no leader's signature stands beside it.
-//! Timers: `timeout` (a view's and the wait for a new one), `resend`, `fetch`.
+//! Messages: `proposal` (a pre-prepare), `prepare`, `commit`, `viewchange`, `newview`, `final`, `hello`, `fetch`,
+//! `blocks`, `gone`. A prepare printed `as chosen` is for a re-proposed block, and carries no leader's signature.
+//! Timers: `timeout` (both the progress timer and the new-view timer), `resend`, `fetch`.
 //!
-//! What liars say. Certificates are put together from what was said before, so a liar has those of a quorum:
+//! `forge` sends a Byzantine message. Its certificates are assembled from the signatures in earlier messages:
 //!
 //! ```text
 //! forge n3 proposal v=0 on=base [time=2]                     a block, later than its parent by `time` ms
@@ -29,7 +29,7 @@ use witan_types::{Header, Height, QuorumSignatures, Signature, ValidatorIndex};
 impl Told for Pbft {
     const VIEW: &'static str = "v";
 
-    /// Every tag is 0, and a later view proposes a block again under the same id.
+    /// Names a block by height alone: every tag is 0, and a re-proposed block keeps its id.
     fn block_name(header: &Header) -> String {
         format!("{}", header.height)
     }
@@ -116,14 +116,14 @@ impl Told for Pbft {
 
     fn records(_before: &[(Seq, Record)], new: &[(Seq, Record)], names: &Names) -> Vec<String> {
         let vote = |it: &Vote| format!("v{} {}", it.view, names.of(it.block.id));
-        let told = |record: &Record| match record {
+        let describe = |record: &Record| match record {
             Record::Block(block) => format!("block {}", names.of(block.id())),
             Record::Prepare(it) => format!("prepared {}", vote(&it.vote)),
             Record::Commit(it) => format!("committed {}", vote(&it.vote)),
             Record::ViewChange(it) => format!("view change v{}", it.view),
             Record::NewView(it) => format!("new view v{}", it.view),
         };
-        new.iter().map(|(_, record)| told(record)).collect()
+        new.iter().map(|(_, record)| describe(record)).collect()
     }
 
     fn timers(name: &str, status: &EngineStatus, _: &[(Timer, Duration)]) -> Vec<(Timer, Duration)> {
@@ -151,7 +151,7 @@ impl Told for Pbft {
             "prepare" => {
                 let block = point(scene.names.header(&command.needed("block")?)?);
                 let vote = Vote::sign(instance, key, Kind::Prepare, view, block);
-                let leader = proposed(scene, view, block);
+                let leader = leader_signature(scene, view, block);
                 Ok(Message::Prepare(Prepare { vote, leader }))
             }
             "commit" => {
@@ -172,14 +172,14 @@ impl Told for Pbft {
     }
 }
 
-/// What a view change or a new view says is known.
+/// Formats the decided block and prepared certificates of a view change or new view.
 fn known(decided: &FinalCertificate, prepared: &[PreparedCertificate], names: &Names) -> String {
     let proof = |it: &PreparedCertificate| format!(", {} prepared in v{}", names.of(it.header.id()), it.view);
     let prepared: String = prepared.iter().map(proof).collect();
     format!("{} decided{prepared}", names.of(decided.header.id()))
 }
 
-/// Whose view changes a new view is made of.
+/// Lists the members whose view changes make up `new_view`.
 fn authors(new_view: &NewView) -> String {
     let names = new_view.signatories.iter().map(|signatory| format!("n{}", signatory.author.at()));
     names.collect::<Vec<String>>().join(",")
@@ -190,8 +190,8 @@ fn point(header: &Header) -> Point {
 }
 
 /// The signature by which the leader proposed a block in a view, if it did.
-fn proposed(scene: &Scene<Pbft>, view: View, block: Point) -> Option<Signature> {
-    scene.said.iter().find_map(|(_, message)| match message {
+fn leader_signature(scene: &Scene<Pbft>, view: View, block: Point) -> Option<Signature> {
+    scene.sent.iter().find_map(|(_, message)| match message {
         Message::PrePrepare(PrePrepare { prepare, .. }) if (prepare.view, prepare.block) == (view, block) => {
             Some(prepare.signature)
         }
@@ -199,14 +199,14 @@ fn proposed(scene: &Scene<Pbft>, view: View, block: Point) -> Option<Signature> 
     })
 }
 
-/// The highest view in which a quorum voted for a block, with its signatures, of all votes ever said.
+/// The highest view in which a quorum has sent votes for `block`, and the signatures of those votes.
 fn voted(
     scene: &Scene<Pbft>,
     block: Point,
     part: impl Fn(&Message) -> Option<&Vote>,
 ) -> Result<(View, QuorumSignatures), String> {
     let mut views: BTreeMap<View, BTreeMap<usize, Signature>> = BTreeMap::new();
-    for (author, message) in &scene.said {
+    for (author, message) in &scene.sent {
         if let Some(vote) = part(message).filter(|vote| vote.block == block) {
             views.entry(vote.view).or_default().insert(*author, vote.signature);
         }
@@ -214,7 +214,7 @@ fn voted(
     let quorum = scene.stage.setup(0).committee.quorum();
     let highest = views.into_iter().rev().find(|(_, votes)| votes.len() >= quorum);
     let (view, votes) = highest.ok_or_else(|| format!("no quorum for a block at {}", block.height))?;
-    let index = |place: usize| ValidatorIndex(u16::try_from(place).unwrap());
+    let index = |member: usize| ValidatorIndex(u16::try_from(member).unwrap());
     let signed = votes.into_iter().map(|(author, signature)| (index(author), signature));
     Ok((view, QuorumSignatures::collect(signed)))
 }

@@ -1,59 +1,59 @@
 //! The commands of scripts, for any engine. Members are `n0`, `n1` and so on; blocks are named in the outputs.
 //!
 //! ```text
-//! cluster n=4 [drafts=told]        members with work waiting; with drafts=told leaders wait for `propose`
-//! deliver [KIND..] [FILTER]        delivers what matches, and what comes of it if that matches, until nothing does
-//! lose [KIND..] [FILTER]           loses what matches
-//! timeout n1 ..                    their view timers fire
-//! resend n1 ..                     their resend timers fire, a while later
-//! timer NAME n1 ..                 another timer of the engine fires
-//! restart n1 ..                    they crash and come back from their disks
-//! stable n1 .. block=NAME          the block is sealed and flushed there
-//! propose n1                       the leader gets the payload it asked for
-//! lag n1 .. behind=n0              they hear that it has executed more
-//! leave n1 ..                      they are about to stop
-//! forge n1 WHAT .. to=n0,n2        a liar says something under its own key
-//! pending [KIND..] [FILTER]        what is on its way
-//! status, decided                  how members stand; what they decided since they started
-//! expect ..                        fails unless so, whatever the outputs say:
+//! cluster n=4 [drafts=told]        starts members with pending work; with drafts=told, leaders wait for `propose`
+//! deliver [KIND..] [FILTER]        delivers matching messages, including responses, until none remain
+//! lose [KIND..] [FILTER]           drops matching messages
+//! timeout n1 ..                    fires the members' view timers
+//! resend n1 ..                     advances the clock and fires the members' resend timers
+//! timer NAME n1 ..                 fires the named timer
+//! restart n1 ..                    crashes the members and restarts them from disk
+//! stable n1 .. block=NAME          tells the members that the block is sealed and durable
+//! propose n1                       gives the leader the payload that it requested
+//! lag n1 .. behind=n0              tells the members that n0 has executed more blocks
+//! leave n1 ..                      tells the members that they are about to shut down
+//! forge n1 WHAT .. to=n0,n2        sends a Byzantine message signed by n1
+//! pending [KIND..] [FILTER]        prints the messages in flight
+//! status, decided                  prints each member's status, or the blocks decided since its last start
+//! expect ..                        asserts a condition, even when the outputs are being regenerated:
 //!     no-fork | decided H n0 .. | view V n0 .. | led-by n1 n0 .. | pending KIND [FILTER] | no KIND [FILTER] | accused n1
 //! ```
 //!
 //! FILTER is any of `from=n0,n1`, `to=n2`, `among=n0,n1,n2` (both ends), `h=101`, and the engine's letter for a view,
-//! such as `r=1`. Whatever a script expects, two members that decide different blocks at one height fail it.
+//! such as `r=1`. A script always fails if two members decide different blocks at one height.
 
 use super::command::{Command, member};
 use super::golden::Player;
 use super::told::{Names, Scene, Told};
-use crate::common::stage::{Deed, Drafts, Letter, Stage};
+use crate::common::stage::{Drafts, Letter, Stage, StepOutputs};
 use crate::common::{BASE_TIMEOUT, sealed};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_consensus::engine::{Input, Seq, To};
 use witan_types::{BlockId, Header, Height, Scheme};
 
-/// The most messages that one command delivers: more means that it would never end.
+/// The limit on deliveries per command, which catches endless message loops.
 const MAX_DELIVERIES: usize = 2_000;
 
-/// One story on its way.
+/// The state of a running script.
 pub struct Play<E: Told> {
     scene: Option<Scene<E>>,
-    /// The mistake planted in every member.
+    /// The mutant that every member runs, if any.
     fault: Option<E::Fault>,
-    asks_are_told: bool,
-    /// What each member wrote, for its next records to be told by what they add.
+    prints_payload_requests: bool,
+    /// Each member's records so far, so that new records can be printed as changes.
     disks: Vec<Vec<(Seq, E::Record)>>,
-    /// What each member's host has sealed and flushed.
+    /// Each member's latest sealed and durable block.
     stable: BTreeMap<usize, Header>,
-    /// What anyone ever decided, over restarts.
+    /// The first block that any member decided at each height. Restarts do not clear this.
     chain: BTreeMap<Height, BlockId>,
     accused: BTreeSet<usize>,
 }
 
 impl<E: Told> Play<E> {
-    /// A story of members with this mistake planted in them, or none.
+    /// Creates a player whose members all run the mutant `fault`, if given.
     pub fn of(fault: Option<E::Fault>) -> Play<E> {
         let (disks, stable, chain, accused) = Default::default();
-        Play { scene: None, fault, asks_are_told: false, disks, stable, chain, accused }
+        Play { scene: None, fault, prints_payload_requests: false, disks, stable, chain, accused }
     }
 }
 
@@ -61,12 +61,12 @@ impl<E: Told> Player for Play<E> {
     fn run(&mut self, mut command: Command) -> Result<Vec<String>, String> {
         let lines = self.act(&mut command)?;
         command.end()?;
-        let deeds = self.scene.as_mut().and_then(|scene| scene.stage.deeds.replace(Vec::new()));
-        Ok([lines, self.tell(deeds.unwrap_or_default())?].concat())
+        let steps = self.scene.as_mut().and_then(|scene| scene.stage.steps.replace(Vec::new()));
+        Ok([lines, self.format_steps(steps.unwrap_or_default())?].concat())
     }
 }
 
-/// Which messages a command means.
+/// Selects the messages to which a command applies.
 struct Filter {
     kinds: Vec<String>,
     from: Option<Vec<usize>>,
@@ -90,7 +90,7 @@ impl Filter {
 
     fn matches<E: Told>(&self, letter: &Letter<E::Message>) -> bool {
         let has =
-            |list: &Option<Vec<usize>>, place: usize| list.as_ref().is_none_or(|list| list.contains(&place));
+            |list: &Option<Vec<usize>>, index: usize| list.as_ref().is_none_or(|list| list.contains(&index));
         let kind = E::kind(&letter.message);
         (self.kinds.is_empty() || self.kinds.iter().any(|wanted| wanted == kind))
             && has(&self.from, letter.from)
@@ -127,7 +127,7 @@ impl<E: Told> Play<E> {
         }
     }
 
-    /// Takes all words as members; without any, all members.
+    /// Parses the remaining words as member names. Defaults to all members.
     fn members(&mut self, command: &mut Command) -> Result<Vec<usize>, String> {
         let size = self.scene()?.stage.size();
         let names = command.words();
@@ -145,12 +145,12 @@ impl<E: Told> Play<E> {
             Some("told") => Drafts::WhenTold,
             Some(_) => return Err("drafts are told or at once".to_owned()),
         };
-        self.asks_are_told = drafts == Drafts::WhenTold;
+        self.prints_payload_requests = drafts == Drafts::WhenTold;
         self.disks = vec![Vec::new(); size];
-        let mut stage = Stage::told(size, drafts, self.fault);
-        let greeting = |deed: &mut Deed<E>| deed.send.retain(|(_, message)| !E::is_greeting(message));
-        stage.deeds.iter_mut().flatten().for_each(greeting);
-        self.scene = Some(Scene { stage, names: Names::default(), said: Vec::new() });
+        let mut stage = Stage::recording(size, drafts, self.fault);
+        let greeting = |step: &mut StepOutputs<E>| step.send.retain(|(_, message)| !E::is_greeting(message));
+        stage.steps.iter_mut().flatten().for_each(greeting);
+        self.scene = Some(Scene { stage, names: Names::default(), sent: Vec::new() });
         Ok(Vec::new())
     }
 
@@ -160,7 +160,7 @@ impl<E: Told> Play<E> {
         let mut delivered = 0;
         while let Some(at) = scene.stage.pool.iter().position(|letter| filter.matches::<E>(letter)) {
             let letter = scene.stage.pool.remove(at);
-            scene.stage.say(letter.from, letter.to, letter.message);
+            scene.stage.inject(letter.from, letter.to, letter.message);
             delivered += 1;
             if delivered > MAX_DELIVERIES {
                 return Err("this never ends".to_owned());
@@ -182,28 +182,28 @@ impl<E: Told> Play<E> {
         let members = self.members(command)?;
         let stage = &mut self.scene()?.stage;
         if name == "resend" {
-            stage.now += BASE_TIMEOUT; // What is answered now and then only is answered again.
+            stage.now += BASE_TIMEOUT; // Lets the rate limits on replies expire.
         }
-        for place in members {
-            let timers = E::timers(&name, &stage.status(place), stage.timers(place));
+        for index in members {
+            let timers = E::timers(&name, &stage.status(index), stage.timers(index));
             if timers.is_empty() {
-                return Err(format!("n{place} waits for no {name}"));
+                return Err(format!("n{index} waits for no {name}"));
             }
             for (timer, after) in timers {
                 stage.now += after;
-                stage.give(place, Input::Timeout(timer));
+                stage.feed(index, Input::Timeout(timer));
             }
         }
         Ok(Vec::new())
     }
 
     fn restart(&mut self, command: &mut Command) -> Result<Vec<String>, String> {
-        for place in self.members(command)? {
-            let stable = self.stable.get(&place).cloned();
+        for index in self.members(command)? {
+            let stable = self.stable.get(&index).cloned();
             let stage = &mut self.scene()?.stage;
             match stable {
-                Some(stable) => stage.restart_from(place, &stable),
-                None => stage.restart(place),
+                Some(stable) => stage.restart_from(index, &stable),
+                None => stage.restart(index),
             }
         }
         Ok(Vec::new())
@@ -215,17 +215,17 @@ impl<E: Told> Play<E> {
         let scene = self.scene()?;
         let header = scene.names.header(&name)?.clone();
         let sealed = sealed(&header, scene.stage.size(), Scheme::StandIn);
-        for place in members {
-            self.scene()?.stage.give(place, Input::Stable(sealed.clone()));
-            self.stable.insert(place, header.clone());
+        for index in members {
+            self.scene()?.stage.feed(index, Input::Stable(sealed.clone()));
+            self.stable.insert(index, header.clone());
         }
         Ok(Vec::new())
     }
 
     fn propose(&mut self, command: &mut Command) -> Result<Vec<String>, String> {
-        for place in self.members(command)? {
-            if !self.scene()?.stage.draft(place) {
-                return Err(format!("n{place} asked for nothing"));
+        for index in self.members(command)? {
+            if !self.scene()?.stage.draft(index) {
+                return Err(format!("n{index} asked for nothing"));
             }
         }
         Ok(Vec::new())
@@ -234,17 +234,17 @@ impl<E: Told> Play<E> {
     fn lag(&mut self, command: &mut Command) -> Result<Vec<String>, String> {
         let size = self.scene()?.stage.size();
         let ahead = member(&command.needed("behind")?, size)?;
-        for place in self.members(command)? {
+        for index in self.members(command)? {
             let stage = &mut self.scene()?.stage;
             let ahead = stage.setup(ahead).me;
-            stage.give(place, Input::Ahead(ahead));
+            stage.feed(index, Input::Ahead(ahead));
         }
         Ok(Vec::new())
     }
 
     fn leave(&mut self, command: &mut Command) -> Result<Vec<String>, String> {
-        for place in self.members(command)? {
-            self.scene()?.stage.give(place, Input::Leaving);
+        for index in self.members(command)? {
+            self.scene()?.stage.feed(index, Input::Leaving);
         }
         Ok(Vec::new())
     }
@@ -257,13 +257,13 @@ impl<E: Told> Play<E> {
         let message = E::forge(scene, liar, command)?;
         E::blocks(&message).into_iter().for_each(|block| scene.names.learn::<E>(&block.header));
         let text = E::message(&message, &scene.names);
-        let to: Vec<String> = receivers.iter().map(|place| format!("n{place}")).collect();
+        let to: Vec<String> = receivers.iter().map(|index| format!("n{index}")).collect();
         let mut lines = vec![format!("n{liar} ⇒ {} {text}", to.join(","))];
-        scene.said.push((liar, message.clone()));
-        for place in receivers {
-            match scene.stage.verify(liar, place, message.clone()) {
-                Ok(verified) => scene.stage.give(place, Input::Message(verified)),
-                Err(why) => lines.push(format!("n{place} refuses it: {why}")),
+        scene.sent.push((liar, message.clone()));
+        for index in receivers {
+            match scene.stage.verify(liar, index, message.clone()) {
+                Ok(verified) => scene.stage.feed(index, Input::Message(verified)),
+                Err(why) => lines.push(format!("n{index} refuses it: {why}")),
             }
         }
         Ok(lines)
@@ -275,7 +275,7 @@ impl<E: Told> Play<E> {
         let mut lines: Vec<(usize, String, Vec<String>)> = Vec::new();
         for letter in scene.stage.pool.iter().filter(|letter| filter.matches::<E>(letter)) {
             let (text, to) = (E::message(&letter.message, &scene.names), format!("n{}", letter.to));
-            match lines.iter_mut().find(|(from, said, _)| *from == letter.from && *said == text) {
+            match lines.iter_mut().find(|(from, sent, _)| *from == letter.from && *sent == text) {
                 Some((_, _, receivers)) => receivers.push(to),
                 None => lines.push((letter.from, text, vec![to])),
             }
@@ -288,13 +288,13 @@ impl<E: Told> Play<E> {
 
     fn status(&mut self) -> Result<Vec<String>, String> {
         let stage = &self.scene()?.stage;
-        let mut lines = Together::default();
-        for place in 0..stage.size() {
-            let status = stage.status(place);
+        let mut lines = GroupedLines::default();
+        for index in 0..stage.size() {
+            let status = stage.status(index);
             let leader = status.leader.map_or("nobody".to_owned(), |leader| format!("n{}", leader.at()));
             let (view, decided, certified) = (status.view, status.decided, status.certified);
             lines.add(
-                place,
+                index,
                 vec![format!(
                     "in {}{view} led by {leader}, decided {decided}, certified {certified}",
                     E::VIEW
@@ -306,11 +306,11 @@ impl<E: Told> Play<E> {
 
     fn decided(&mut self) -> Result<Vec<String>, String> {
         let scene = self.scene()?;
-        let mut lines = Together::default();
-        for place in 0..scene.stage.size() {
-            let blocks = scene.stage.decided(place).iter().map(|block| scene.names.of(block.id()));
+        let mut lines = GroupedLines::default();
+        for index in 0..scene.stage.size() {
+            let blocks = scene.stage.decided(index).iter().map(|block| scene.names.of(block.id()));
             let blocks: Vec<&str> = blocks.collect();
-            lines.add(place, vec![format!("decided {}", or_nothing(&blocks))]);
+            lines.add(index, vec![format!("decided {}", or_nothing(&blocks))]);
         }
         Ok(lines.lines())
     }
@@ -319,12 +319,12 @@ impl<E: Told> Play<E> {
         let size = self.scene()?.stage.size();
         let what = command.word()?;
         let holds = match what.as_str() {
-            "no-fork" => true, // After each command it is looked for.
+            "no-fork" => true, // Every command already checks for forks.
             "decided" | "view" => {
                 let number: u64 = command.word()?.parse().map_err(|_| "a number is missing")?;
                 let members = self.members(command)?;
                 let stage = &self.scene()?.stage;
-                let mut found = members.iter().map(|place| stage.status(*place));
+                let mut found = members.iter().map(|index| stage.status(*index));
                 found.all(|it| number == if what == "view" { it.view } else { it.decided })
             }
             "led-by" => {
@@ -332,7 +332,7 @@ impl<E: Told> Play<E> {
                 let members = self.members(command)?;
                 let stage = &self.scene()?.stage;
                 let leader = Some(stage.setup(leader).me);
-                members.iter().all(|place| stage.status(*place).leader == leader)
+                members.iter().all(|index| stage.status(*index).leader == leader)
             }
             "accused" => {
                 let accused = member(&command.word()?, size)?;
@@ -348,47 +348,47 @@ impl<E: Told> Play<E> {
         if holds { Ok(Vec::new()) } else { Err("is not so".to_owned()) }
     }
 
-    /// The deeds as lines, those of members that did the same together.
-    fn tell(&mut self, deeds: Vec<Deed<E>>) -> Result<Vec<String>, String> {
-        let mut lines = Together::default();
-        for deed in deeds {
-            let member = deed.member;
-            let told = self.tell_one(deed)?;
-            lines.add(member, told);
+    /// Formats the steps' outputs as lines, grouping members whose outputs are identical.
+    fn format_steps(&mut self, steps: Vec<StepOutputs<E>>) -> Result<Vec<String>, String> {
+        let mut lines = GroupedLines::default();
+        for step in steps {
+            let member = step.member;
+            let formatted = self.format_step(step)?;
+            lines.add(member, formatted);
         }
         Ok(lines.lines())
     }
 
-    fn tell_one(&mut self, deed: Deed<E>) -> Result<Vec<String>, String> {
+    fn format_step(&mut self, step: StepOutputs<E>) -> Result<Vec<String>, String> {
         let scene = self.scene.as_mut().ok_or("begin with a cluster")?;
-        let carried = deed.send.iter().flat_map(|(_, message)| E::blocks(message));
+        let carried = step.send.iter().flat_map(|(_, message)| E::blocks(message));
         carried.for_each(|block| scene.names.learn::<E>(&block.header));
-        let written = deed.persist.iter().filter_map(|(_, record)| E::recorded(record));
+        let written = step.persist.iter().filter_map(|(_, record)| E::recorded(record));
         written.for_each(|header| scene.names.learn::<E>(header));
         let names = &scene.names;
         let mut lines = Vec::new();
-        let records = E::records(&self.disks[deed.member], &deed.persist, names);
+        let records = E::records(&self.disks[step.member], &step.persist, names);
         if !records.is_empty() {
             lines.push(format!("persists {}", records.join(", ")));
         }
-        for (to, message) in &deed.send {
+        for (to, message) in &step.send {
             let to = match to {
                 To::All => "all".to_owned(),
                 To::One(one) => format!("n{}", one.at()),
             };
             lines.push(format!("→ {to} {}", E::message(message, names)));
         }
-        if let Some(turn) = deed.want.as_ref().filter(|_| self.asks_are_told) {
+        if let Some(turn) = step.want.as_ref().filter(|_| self.prints_payload_requests) {
             let (height, on) = (turn.height, names.of(turn.parent));
             let soon = if turn.at_once { ", at once" } else { "" };
             lines.push(format!("asks for a block at {height} on {on}{soon}"));
         }
-        let decided: Vec<&str> = deed.decided.iter().map(|block| names.of(block.id())).collect();
+        let decided: Vec<&str> = step.decided.iter().map(|block| names.of(block.id())).collect();
         if !decided.is_empty() {
             lines.push(format!("decides {}", decided.join(" ")));
         }
-        lines.extend(deed.behind.map(|height| format!("needs sealed blocks up to {height}")));
-        for evidence in &deed.accuse {
+        lines.extend(step.behind.map(|height| format!("needs sealed blocks up to {height}")));
+        for evidence in &step.accuse {
             let is_proven = [&evidence.first, &evidence.second]
                 .iter()
                 .all(|part| Scheme::StandIn.verify(&evidence.key, &part.message, &part.signature));
@@ -397,25 +397,25 @@ impl<E: Told> Play<E> {
             }
             lines.push(format!("accuses n{}: {}", evidence.validator.at(), evidence.conflict));
         }
-        for block in &deed.decided {
+        for block in &step.decided {
             let (height, id) = (block.header.height, block.id());
             let first = *self.chain.entry(height).or_insert(id);
             if first != id {
                 return Err(format!("a fork: {} and {} are decided", names.of(first), names.of(id)));
             }
         }
-        scene.said.extend(deed.send.into_iter().map(|(_, message)| (deed.member, message)));
-        self.accused.extend(deed.accuse.iter().map(|evidence| evidence.validator.at()));
-        self.disks[deed.member].extend(deed.persist);
+        scene.sent.extend(step.send.into_iter().map(|(_, message)| (step.member, message)));
+        self.accused.extend(step.accuse.iter().map(|evidence| evidence.validator.at()));
+        self.disks[step.member].extend(step.persist);
         Ok(lines)
     }
 }
 
-/// Lines of members, in the order of their first appearance; members that do the same share them.
+/// Output lines in order of first appearance. Members with identical lines share one entry.
 #[derive(Default)]
-struct Together(Vec<(Vec<usize>, Vec<String>)>);
+struct GroupedLines(Vec<(Vec<usize>, Vec<String>)>);
 
-impl Together {
+impl GroupedLines {
     fn add(&mut self, member: usize, lines: Vec<String>) {
         let same =
             |(members, other): &&mut (Vec<usize>, Vec<String>)| *other == lines && !members.contains(&member);
@@ -427,13 +427,13 @@ impl Together {
     }
 
     fn lines(self) -> Vec<String> {
-        let told = self.0.into_iter().flat_map(|(members, lines)| {
+        let formatted = self.0.into_iter().flat_map(|(members, lines)| {
             let members: BTreeSet<usize> = members.into_iter().collect();
-            let names: Vec<String> = members.iter().map(|place| format!("n{place}")).collect();
+            let names: Vec<String> = members.iter().map(|index| format!("n{index}")).collect();
             let names = names.join(" ");
             lines.into_iter().map(move |line| format!("{names} {line}"))
         });
-        told.collect()
+        formatted.collect()
     }
 }
 

@@ -1,12 +1,12 @@
-//! Raft in its stories' words.
+//! The script adapter for Raft.
 //!
-//! Messages: `prevote`, `prevoted`, `vote`, `voted`, `append` (also without entries: "I lead"), `appended`, `handover`,
-//! `gone`. An append stands on the entry before its own; the answer is how far the logs are equal, or up to which entry
-//! they may be. A log's end is named like a block, for height and term are what members compare.
+//! Messages: `prevote`, `prevoted`, `vote`, `voted`, `append` (a heartbeat if empty), `appended`, `handover`, `gone`.
+//! An append prints its previous entry after `on`. The reply gives the match index, or a hint at the last entry that
+//! may match. The end of a log is printed like a block, as `height@term`, because members compare those two values.
 //!
-//! Timers: `timeout` (the election timer, when its whole time is over) and `heartbeat` (a while after the last).
+//! Timers: `timeout` (the election timer) and `heartbeat`. Each advances the clock by its full duration.
 //!
-//! Members don't lie: nothing is forged.
+//! Raft tolerates only crashes, so `forge` is not supported.
 
 use super::command::Command;
 use super::told::{Names, Scene, Told};
@@ -43,7 +43,7 @@ impl Told for Raft {
         }
     }
 
-    /// An append is of its last entry's height, or of that which it stands on; an answer of the height that it names.
+    /// For an append, the height of its last entry, or of `prev` if it is empty. Otherwise the height in the message.
     fn height(message: &Message) -> Option<Height> {
         match message {
             Message::PreVote(it) | Message::RequestVote(it) => Some(it.end.height),
@@ -61,9 +61,9 @@ impl Told for Raft {
 
     fn message(message: &Message, names: &Names) -> String {
         let text = match message {
-            Message::PreVote(it) | Message::RequestVote(it) => asked(it),
-            Message::PreVoteReply(it) | Message::VoteReply(it) => answered(it),
-            Message::Append(it) => appended(it, names),
+            Message::PreVote(it) | Message::RequestVote(it) => format_request(it),
+            Message::PreVoteReply(it) | Message::VoteReply(it) => format_reply(it),
+            Message::Append(it) => format_append(it, names),
             Message::Appended(it) => match it.result {
                 AppendResult::Matched(height) => format!("t{} equal up to {height}", it.term),
                 AppendResult::Conflict(hint) => format!("t{} no, try {}", it.term, end(hint)),
@@ -81,7 +81,7 @@ impl Told for Raft {
         }
     }
 
-    /// A ballot is told whole; an entry with all that it replaces.
+    /// Describes a ballot by its term and vote, and an entry together with the entries that it overwrites.
     fn records(before: &[(Seq, Record)], new: &[(Seq, Record)], names: &Names) -> Vec<String> {
         let mut log: BTreeMap<Height, BlockId> = BTreeMap::new();
         let mut words = Vec::new();
@@ -124,16 +124,16 @@ fn end(end: End) -> String {
     if end.term == 0 { "base".to_owned() } else { format!("{}@{}", end.height, end.term) }
 }
 
-fn asked(request: &Request) -> String {
+fn format_request(request: &Request) -> String {
     let why = if request.handed_over { ", as it was told to" } else { "" };
     format!("t{} log to {}{why}", request.term, end(request.end))
 }
 
-fn answered(reply: &Reply) -> String {
+fn format_reply(reply: &Reply) -> String {
     format!("t{} {}", reply.term, if reply.granted { "yes" } else { "no" })
 }
 
-fn appended(append: &Append, names: &Names) -> String {
+fn format_append(append: &Append, names: &Names) -> String {
     let Append { term, prev, entries, commit } = append;
     let entries: String = entries.iter().map(|block| format!(" {}", names.of(block.id()))).collect();
     let Point { id, .. } = prev;

@@ -1,4 +1,4 @@
-//! What an engine must say about itself for its stories to be told.
+//! The interface between the script runner and an engine.
 
 use super::command::Command;
 use crate::common::base;
@@ -8,12 +8,12 @@ use std::time::Duration;
 use witan_consensus::engine::{EngineStatus, Seq};
 use witan_types::{BlockId, Header, Height};
 
-/// An engine whose messages, records and timers can be read, and whose liars can be told what to say.
+/// An engine's script adapter: formats messages and records, selects timers, and forges Byzantine messages.
 pub trait Told: Staged {
-    /// The letter for its views: `r` for rounds, `v`, `t`. Also the option that selects messages by view.
+    /// The prefix of view numbers: `r` (round), `v` (view) or `t` (term). Also the name of the view filter.
     const VIEW: &'static str;
 
-    /// A block's name before primes tell apart those that would share it.
+    /// A block's short name. [`Names`] appends `'` to distinguish blocks with the same name.
     fn block_name(header: &Header) -> String {
         format!("{}@{}", header.height, header.tag)
     }
@@ -21,38 +21,38 @@ pub trait Told: Staged {
     /// One word for the kind of a message.
     fn kind(message: &Self::Message) -> &'static str;
 
-    /// The view a message is of.
+    /// The view to which a message belongs, if any.
     fn view(message: &Self::Message) -> Option<u64>;
 
-    /// The height a message is about, where it says so.
+    /// The height to which a message refers, if any.
     fn height(_message: &Self::Message) -> Option<Height> {
         None
     }
 
-    /// A message in a short line, its kind first.
+    /// Formats a message as one short line that starts with its kind.
     fn message(message: &Self::Message, names: &Names) -> String;
 
-    /// What new records tell beyond those before, a few words each.
+    /// Describes the changes that the `new` records make relative to `before`, in a few words each.
     fn records(before: &[(Seq, Self::Record)], new: &[(Seq, Self::Record)], names: &Names) -> Vec<String>;
 
-    /// The block that a record holds, if blocks go to disk before anyone hears of them.
+    /// The header of the block in a record, for engines that may write a block before any message carries it.
     fn recorded(_record: &Self::Record) -> Option<&Header> {
         None
     }
 
-    /// The timers that `timeout`, `resend` or another word fires, given how the engine stands and which it ever set for
-    /// how long; each with the time that passes before it fires, where the engine's rules look at the clock.
+    /// The timers that the script fires for `name`, given the engine's status and all timers that it has `set`. Each
+    /// comes with the time by which to advance the clock first, for engines that check the clock.
     fn timers(
         name: &str,
         status: &EngineStatus,
         set: &[(Self::Timer, Duration)],
     ) -> Vec<(Self::Timer, Duration)>;
 
-    /// What a liar says: the rest of a `forge` command, signed with its own key alone.
+    /// Builds a Byzantine message from the arguments of a `forge` command, signing only with the key of `liar`.
     fn forge(scene: &mut Scene<Self>, liar: usize, command: &mut Command) -> Result<Self::Message, String>;
 }
 
-/// Blocks by short names, in the order of their first appearance.
+/// Short names for blocks, assigned in order of first appearance.
 pub struct Names {
     by_id: BTreeMap<BlockId, String>,
     by_name: BTreeMap<String, Header>,
@@ -92,18 +92,18 @@ impl Names {
         if own == view { name.to_owned() } else { format!("{name} as of {view}") }
     }
 
-    /// The block of a name.
+    /// Looks up a block's header by name.
     pub fn header(&self, name: &str) -> Result<&Header, String> {
         self.by_name.get(name).ok_or_else(|| format!("no block {name} appeared"))
     }
 }
 
-/// The stage and what happened on it.
+/// A script's cluster and its history.
 pub struct Scene<E: Told> {
-    /// The members.
+    /// The test cluster.
     pub stage: Stage<E>,
-    /// The blocks.
+    /// The names of the blocks seen so far.
     pub names: Names,
-    /// Everything that was ever said, and by whom: where a liar finds others' signatures.
-    pub said: Vec<(usize, E::Message)>,
+    /// Every message sent so far, with its sender. `forge` takes other members' signatures from these.
+    pub sent: Vec<(usize, E::Message)>,
 }
