@@ -71,7 +71,8 @@ pub enum StorageError {
         /// The oldest format this version reads or migrates.
         known: u32,
     },
-    /// The caller passed an invalid height, such as a block that does not follow the tip. That write had no effect.
+    /// The caller passed an invalid height, such as a block that does not follow the tip. Nothing of the rejected item
+    /// was written, but earlier blocks of the same call may have been.
     #[error("group {group} expects height {expected} next, got {got}; this is a bug, please report it")]
     OutOfOrder {
         /// The group.

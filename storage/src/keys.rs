@@ -1,4 +1,5 @@
-//! The layout of database keys. The group comes first, so that each group is one range. Numbers are big-endian.
+//! The layout of database keys. The group comes first, so that each group is one range. Numbers are big-endian, so
+//! that they sort in numeric order.
 //!
 //! A history key is `group | escaped key | 00 00 | inverted height`. Escaping writes `00` as `00 FF`, so that the
 //! terminator `00 00` sorts below every continuation: state keys keep their order, and the versions of one key lie

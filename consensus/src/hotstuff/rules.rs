@@ -64,8 +64,9 @@ pub fn may_order_vote(promises: &Promises, round: Round) -> bool {
     round > promises.highest_timeout_round
 }
 
-/// The promises after an order vote: every later timeout reports a QC of at least `round`, so no timeout certificate
-/// can justify extending a lower block. As defence in depth, voting also ends for all rounds up to `round`.
+/// The promises after an order vote: this validator's later timeouts report a QC of at least `round`. Once a quorum has
+/// promised that, no timeout certificate of this or a later round can justify extending a lower block. As defence in
+/// depth, voting also ends for all rounds up to `round`.
 pub fn after_order_vote(promises: Promises, round: Round) -> Promises {
     Promises {
         last_voted_round: promises.last_voted_round.max(round),

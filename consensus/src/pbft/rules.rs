@@ -85,7 +85,7 @@ pub fn may_give_up(view: View, next: View) -> bool {
 }
 
 /// Whether a member whose decided height is `decided` may prepare and commit in a view that starts from height `start`.
-/// Blocks up to `start` are final and are not re-proposed, so voting there could decide a height a second time.
+/// Blocks up to `start` are final and are not re-proposed. Voting at those heights could decide one a second time.
 pub fn may_take_part(start: Height, decided: Height) -> bool {
     decided >= start
 }
@@ -128,8 +128,8 @@ pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     Some((start, chosen))
 }
 
-/// Whether a member's report for view `next` omits a commit that the member signed in the earlier `view`. An honest
-/// member never signs both, because it reports each commit's prepared certificate until the height is decided.
+/// Whether a member's report for view `next` hides a commit that it signed in the earlier `view`. An honest member
+/// never signs both: until that height is decided, it reports a block prepared there in `view` or a later view.
 pub fn hides(report: &Report, next: View, view: View, committed: Point) -> bool {
     let reported = |prepared: &Prepared| prepared.link.height == committed.height && prepared.view >= view;
     view < next && report.decided.height < committed.height && !report.prepared.iter().any(reported)

@@ -182,7 +182,7 @@ impl Pbft {
         }
     }
 
-    /// Reports evidence if the author's view change omits this commit, which an honest member's never does.
+    /// Reports evidence if the author's view change hides this commit. No honest member signs both.
     pub(super) fn check_commit(&mut self, from: ValidatorIndex, vote: &Vote) {
         let change = self
             .view_changes

@@ -10,8 +10,8 @@
 //! group creates a new view without the suspects and with the reporter as primary. The host passes that view to the
 //! engine once it is sealed.
 //!
-//! The new primary promises a ballot of the new view, and proposes its log again. This fences the old primary, which
-//! can neither decide blocks nor serve strict reads, because both need all members of its view.
+//! The new primary promises a ballot of the new view, and proposes its log again. From then on it refuses the old
+//! primary, which can neither decide blocks nor serve strict reads, because both need all members of its view.
 //!
 //! Views only shrink. The root group adds members by a new epoch.
 //!

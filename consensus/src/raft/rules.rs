@@ -1,4 +1,4 @@
-//! The safety predicates of Raft, for voting, overwriting entries and committing. Safety depends only on these rules,
+//! The safety predicates of Raft, for voting, overwriting entries and committing. Safety depends on these rules,
 //! and on persisting terms, votes and entries before sending the messages that rely on them.
 //!
 //! Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (USENIX ATC 2014, extended

@@ -139,8 +139,8 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
 /// number that follows the last write batch whose first fragment is intact.
 ///
 /// A user's value may look like a record, and must not make a torn write look like damage. A candidate inside the bad
-/// record's claimed payload must therefore have exactly the next sequence number. A candidate elsewhere may skip as
-/// many numbers as the bytes in between could have used.
+/// record's claimed payload must therefore have exactly the sequence number after that record's. A candidate elsewhere
+/// may skip as many numbers as the bytes in between could have used.
 fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
     let well_formed = |at| Header::read(log, at).filter(|header| header.is_well_formed());
     let after_bad =

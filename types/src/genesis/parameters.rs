@@ -133,7 +133,8 @@ impl Parameters {
     /// Validates these parameters as a replacement for the current ones, `now`.
     ///
     /// # Errors
-    /// A description of the violated rule. The view timeouts, transaction lifetime and clock drift limit can't change.
+    /// A description of the violated rule. The view timeouts, transaction lifetime and clock drift limit can't change,
+    /// because all members of an epoch must use the same values.
     pub fn check_change(&self, now: &Parameters) -> Result<(), String> {
         self.check().map_err(str::to_owned)?;
         let immutable = [
