@@ -36,7 +36,9 @@ pub(crate) use overlay::Overlay;
 pub(crate) use pending::RECEIPT_BYTES;
 pub use pending::{Execution, MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, Stopped};
 pub(crate) use prepared::PreparedPart;
-pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part, try_part_under};
+#[allow(deprecated, reason = "a released path")]
+pub use simulate::try_part;
+pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part_under};
 pub(crate) use state::GroupState;
 pub(crate) use two_phase::PREPARE_BYTES;
 pub(crate) use view::LedgerView;

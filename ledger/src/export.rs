@@ -4,6 +4,8 @@
 mod cut;
 mod recoverable;
 mod segment;
+#[cfg(test)]
+pub(crate) mod tests;
 
 pub use cut::{Cut, CutError, Row, Survey};
 pub use recoverable::{Recoverable, RecoveryCheck, check_head};

@@ -1,5 +1,7 @@
 //! What tests of this crate share: accounts, transactions and blocks. Nothing here judges signatures, so none is real.
 
+pub(crate) mod network;
+
 use crate::execute::{LedgerView, StateView};
 use crate::ledger::Ledger;
 use crate::memory_store::MemoryStore;

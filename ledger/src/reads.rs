@@ -7,6 +7,8 @@
 
 mod cut;
 mod draft;
+#[cfg(test)]
+pub(crate) mod tests;
 
 pub use cut::{Cut, CutPoint, Expired, Patches};
 pub use draft::{Draft, Obstacle};

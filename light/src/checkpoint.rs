@@ -102,11 +102,11 @@ impl Verifier {
         Ok(Verifier { chain: checkpoint.chain, eras, retirements: Retirements::new(retired) })
     }
 
-    /// Starts at a checkpoint with [`Retired::Unlisted`], which **may trust the retired keys of shards**. Prefer
-    /// [`Verifier::from_checkpoint_with`] and a list.
+    /// Starts at a checkpoint with [`Retired::Unlisted`], which **may trust the retired keys of shards**.
     ///
     /// # Errors
     /// If the record is not the one that the checkpoint names, or defines no committee.
+    #[deprecated(note = "use `Verifier::from_checkpoint_with` and a list of retired epochs")]
     pub fn from_checkpoint(checkpoint: &Checkpoint, record: &EpochRecord) -> Result<Verifier, LightError> {
         Verifier::from_checkpoint_with(checkpoint, record, Retired::Unlisted(None))
     }

@@ -36,7 +36,8 @@ pub struct Request {
     pub upgrade: bool,
     /// Whether to proceed although nodes are missing or clocks differ.
     pub force: bool,
-    /// Whether to refuse a plan, instead of warning, if the operator's list of nodes omits a connected member.
+    /// Whether the operator's list of nodes might be incomplete. `true` **refuses** a plan if the list omits a connected
+    /// member, unless `force` is set. `false` only warns.
     pub may_omit_nodes: bool,
     /// The nodes that were asked and did not respond.
     pub silent: Vec<String>,

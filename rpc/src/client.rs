@@ -163,7 +163,7 @@ impl Client {
     /// # Errors
     /// If `url` is no HTTP address.
     pub fn with_timeout(url: &str, timeout: Duration) -> Answer<Client> {
-        Client::with_timeout_and_token(url, timeout, None)
+        Client::with_options(url, &ClientOptions::default().timeout(timeout))
     }
 
     /// A client of a node that asks for a bearer token (`rpc.auth`).
@@ -171,13 +171,14 @@ impl Client {
     /// # Errors
     /// If `url` is no HTTP address, or the token can't stand in a header.
     pub fn with_token(url: &str, token: &str) -> Answer<Client> {
-        Client::with_timeout_and_token(url, REQUEST_TIMEOUT, Some(token))
+        Client::with_options(url, &ClientOptions::default().token(Some(token)))
     }
 
     /// A client with a limit of its own on how long a request may take, that shows a token if there is one.
     ///
     /// # Errors
     /// If `url` is no HTTP address, or the token can't stand in a header.
+    #[deprecated(note = "use `Client::with_options`")]
     pub fn with_timeout_and_token(url: &str, timeout: Duration, token: Option<&str>) -> Answer<Client> {
         Client::with_options(url, &ClientOptions::default().timeout(timeout).token(token))
     }

@@ -66,8 +66,8 @@ pub use download::Download;
 pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};
-pub use server::{
-    Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start, start_behind_proxies,
-};
+#[allow(deprecated, reason = "a released path")]
+pub use server::start_behind_proxies;
+pub use server::{Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start};
 pub use socket_path::SocketPath;
 pub use view::*;

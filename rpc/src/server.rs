@@ -1,58 +1,40 @@
 //! The server: one port for JSON-RPC over HTTP and WebSocket, health and the OpenRPC document.
 
+mod access;
 mod admin;
-mod answer;
-mod auth;
 mod backend;
 mod config;
-mod cors;
-mod cursor;
-mod dispatch;
-mod fault;
-mod followed;
-mod grant;
 mod handlers;
-mod headers;
-mod hosts;
-mod http;
+mod jsonrpc;
 mod limits;
 mod lineage;
-mod listen;
-mod listing;
 mod metrics;
-mod outflow;
 mod paging;
-mod probes;
-mod proxies;
-mod rate_limit;
-mod request;
-mod rules;
-mod shares;
-mod source;
 mod subscriptions;
-mod tls;
-mod tokens;
-mod trace_context;
-mod websocket;
+mod transport;
 
+pub use access::auth::{Token, TokenError};
+pub use access::grant::{Grant, Scope};
+pub use access::tokens::Tokens;
 pub use admin::{AdminBackend, AdminFile, start_admin};
-pub use auth::{Token, TokenError};
+pub use backend::followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
+pub use backend::listing::{
+    EvidenceFrom, EvidenceSlice, HistoryFrom, HistoryOwner, HistorySlice, ListFrom, TransactionSlice, Trial,
+};
 pub use backend::{
     Backend, BlockSlice, ContractQuery, CutNext, CutSlice, FaultWanted, LockNext, LockSlice, ScanNext,
     ScanRange, ScanSlice,
 };
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
-pub use followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
-pub use grant::{Grant, Scope};
 pub use lineage::Lineage;
-pub use listen::{RpcServer, start, start_behind_proxies, start_with_tls, start_with_tokens};
-pub use listing::{
-    EvidenceFrom, EvidenceSlice, HistoryFrom, HistoryOwner, HistorySlice, ListFrom, TransactionSlice, Trial,
-};
-pub use metrics::{start_metrics, start_metrics_with_probes};
-pub use tls::{TlsIdentity, TlsIdentityError, Validity};
-pub use tokens::Tokens;
-pub use trace_context::traceparent;
+#[allow(deprecated, reason = "a released path")]
+pub use metrics::start_metrics;
+pub use metrics::start_metrics_with_probes;
+pub use transport::listen::{RpcServer, start, start_with_tokens};
+#[allow(deprecated, reason = "a released path")]
+pub use transport::listen::{start_behind_proxies, start_with_tls};
+pub use transport::tls::{TlsIdentity, TlsIdentityError, Validity};
+pub use transport::trace_context::traceparent;
 
 /// The pure logic of subscriptions, for the simulator. It is not part of the API.
 #[doc(hidden)]

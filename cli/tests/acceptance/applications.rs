@@ -4,11 +4,13 @@
 mod lock_jobs;
 mod locks;
 
-use crate::command::{finish, text};
-use crate::epochs::{govern, json, refusal, verify};
-use crate::network::{DEADLINE, Testnet, from_nothing, in_groups_apart, in_three_groups, put, text_of};
-use crate::slots::Slot;
-use crate::wait::{require_eq, until};
+use crate::harness::command::{finish, text};
+use crate::harness::network::{
+    DEADLINE, Testnet, from_nothing, in_groups_apart, in_three_groups, put, text_of,
+};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require_eq, until};
+use crate::membership::epochs::{govern, json, refusal, verify};
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use witan_ledger::{first_owner, slot_of};

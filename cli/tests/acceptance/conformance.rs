@@ -16,7 +16,7 @@ mod shape;
 mod wire;
 mod world;
 
-use crate::network::{Testnet, in_two_groups};
+use crate::harness::network::{Testnet, in_two_groups};
 use std::collections::BTreeSet;
 use witan_types::EngineKind;
 use world::World;

@@ -6,11 +6,11 @@ mod hosting;
 mod snapshots;
 mod swaps;
 
-use crate::epochs::{govern, json};
-use crate::network::{Testnet, in_two_groups, tell_story};
-use crate::slots::Slot;
-use crate::traffic::LIFETIME;
-use crate::wait::until;
+use crate::harness::network::{Testnet, in_two_groups, tell_story};
+use crate::harness::slots::Slot;
+use crate::harness::traffic::LIFETIME;
+use crate::harness::wait::until;
+use crate::membership::epochs::{govern, json};
 use serde_json::{Value, json};
 use witan_rpc::encoding::{read_hex, write_hex};
 use witan_rpc::{Client, TxStatusView, WriteError, Writer};
@@ -153,7 +153,7 @@ fn result_of(status: &TxStatusView) -> Value {
 
 /// The whole JSON-RPC response of a node.
 async fn ask(testnet: &Testnet, node: &str, method: &str, params: Value) -> Value {
-    crate::http::call(&testnet.network.node(node).unwrap().rpc, method, params).await.body
+    crate::harness::http::call(&testnet.network.node(node).unwrap().rpc, method, params).await.body
 }
 
 /// The result of `contract_get`, without the block that it was read at.

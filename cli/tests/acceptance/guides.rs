@@ -10,7 +10,7 @@ mod step;
 mod syntax;
 mod terminal;
 
-use crate::network::DEADLINE;
+use crate::harness::network::DEADLINE;
 use page::Page;
 use step::Step;
 use terminal::Terminal;
@@ -65,6 +65,7 @@ fn follow(steps: Result<Vec<Step>, String>) {
     // A step may inject a fault for a while, and then wait for the recovery.
     let terminal = Terminal::open(2 * DEADLINE);
     for step in &steps {
-        step.run(&terminal).unwrap_or_else(|error| panic!("{error}\nseed: {}", crate::seed::setting()));
+        step.run(&terminal)
+            .unwrap_or_else(|error| panic!("{error}\nseed: {}", crate::harness::seed::setting()));
     }
 }

@@ -4,10 +4,10 @@ mod engines;
 mod exports;
 pub(crate) mod shards;
 
-use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, put, tell_story, text_of};
-use crate::slots::Slot;
-use crate::wait::{require, require_eq, until};
+use crate::harness::command::{run, text};
+use crate::harness::network::{DEADLINE, Testnet, put, tell_story, text_of};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require, require_eq, until};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -130,7 +130,10 @@ fn a_node_that_lacks_the_former_owners_blocks_does_not_report_an_executed_transa
 
 async fn scan_page(testnet: &Testnet, cursor: &Value) -> (Vec<String>, Value) {
     let params = json!({"prefix": "k", "encoding": "utf8", "limit": 7, "cursor": cursor});
-    let page = crate::http::call(&testnet.network.node("n0").unwrap().rpc, "state_scan", params).await.body["result"].take();
+    let page = crate::harness::http::call(&testnet.network.node("n0").unwrap().rpc, "state_scan", params)
+        .await
+        .body["result"]
+        .take();
     let keys = page["items"].as_array().unwrap().iter().map(|item| item["key"].as_str().unwrap().into());
     (keys.collect(), page["nextCursor"].clone())
 }
@@ -262,7 +265,7 @@ fn a_stuck_move_blocks_neither_its_slots_nor_another_move_and_can_be_cancelled()
         );
         until("the metrics count the stuck move", async || {
             let address = testnet.network.node("n0").unwrap().metrics.trim_end_matches("/metrics");
-            let page = crate::http::get(address, "/metrics").await.body;
+            let page = crate::harness::http::get(address, "/metrics").await.body;
             let lines: Vec<_> =
                 page.as_str().unwrap().lines().filter(|it| it.starts_with("witan_moves")).collect();
             require(lines.contains(&"witan_moves_active 1") && lines.contains(&"witan_moves_stuck 1"), lines)

@@ -9,8 +9,8 @@ mod files;
 mod fixture;
 mod recovery;
 
-use crate::network::runtime;
-use crate::slots::Slot;
+use crate::harness::network::runtime;
+use crate::harness::slots::Slot;
 use fixture::Fixture;
 
 /// The network with one shard per engine, which releases have from 0.1.1 on.

@@ -9,8 +9,8 @@ mod facts;
 mod json_output;
 mod metrics;
 
-use crate::network::{Testnet, binary, runtime};
-use crate::slots::Slot;
+use crate::harness::network::{Testnet, binary, runtime};
+use crate::harness::slots::Slot;
 use json_output::Player;
 use std::path::Path;
 use std::process::Stdio;

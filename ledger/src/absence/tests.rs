@@ -1,6 +1,8 @@
 //! Every combination of findings from two groups of four, each with one Byzantine member. Searches of real ledgers are
 //! tested with the slot moves.
 
+mod ledgers;
+
 use super::Finding::{Absent, Expired, Inconclusive, Pruned, Recorded};
 use super::*;
 

@@ -2,10 +2,13 @@
 //! time, and what groups say to each other is carried by hand. Nothing here judges signatures or seals, so none is real.
 
 mod approvals;
+mod budget;
 mod epochs;
+mod generations;
 mod genesis;
 mod laws;
 mod parameters;
+mod repairs;
 
 use super::Configuration;
 use crate::fixtures::{account, child, signed, transaction};

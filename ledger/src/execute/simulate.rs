@@ -95,6 +95,7 @@ impl StateView for Stored<'_> {
 ///
 /// # Errors
 /// If a record is unreadable, which means that the disk is damaged.
+#[deprecated(note = "use `try_part_under`")]
 pub fn try_part(
     store: &dyn Store,
     genesis: &Genesis,

@@ -64,6 +64,7 @@ impl<S: Store> Ledger<S> {
     ///
     /// # Errors
     /// The reason, as a sentence for users.
+    #[deprecated(note = "use `Ledger::certify_recovery`")]
     pub fn certify(&self, certificate: &Certificate) -> Result<RecoveryRecord, String> {
         self.certify_recovery(&certificate.clone().into()).map(|imposed| imposed.record)
     }
@@ -74,6 +75,7 @@ impl<S: Store> Ledger<S> {
     }
 
     /// [`Ledger::impose_epoch`] for a recovery without a generation.
+    #[deprecated(note = "use `Ledger::impose_epoch`")]
     pub fn impose(&mut self, recovery: RecoveryRecord) {
         self.impose_epoch(recovery.into());
     }

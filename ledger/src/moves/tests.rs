@@ -1,37 +1,14 @@
 //! Moves among ledgers alone. Blocks are made one at a time and envelopes are carried by hand, so no seal is signed.
 
-mod absence;
-mod budget;
-mod contracts;
-mod cuts;
-mod generations;
-mod leases;
-mod network;
-mod reads;
-mod repairs;
-mod shards;
-mod three_phase;
-
 use super::*;
+use crate::fixtures::network::{Network, append, items};
 use crate::fixtures::{get, put};
 use crate::records::Record;
 use crate::slots::{SLOTS, slot_of};
 use crate::tree::SlotState;
 use crate::value::Value;
 use crate::{Stopped, fixtures};
-use network::Network;
 use witan_types::{Action, GroupId, Hash, Key, Op, SlotAssignment};
-
-fn append(key: &str) -> Op {
-    Op::Append { key: Key::from(key), item: b"x".to_vec() }
-}
-
-fn items(network: &Network, key: &str) -> usize {
-    match network.entry(key).map(|entry| entry.value) {
-        Some(Value::List(items)) => items.len(),
-        other => other.map_or(0, |value| panic!("{value:?}")),
-    }
-}
 
 #[test]
 fn a_move_carries_entries_and_concurrent_changes_and_empties_the_source() {

@@ -8,6 +8,7 @@ mod laws;
 mod mutations;
 mod simulated;
 mod stories;
+mod three_phase;
 
 use super::*;
 use crate::fixtures::{child, genesis, get, put, transaction};

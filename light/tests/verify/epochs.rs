@@ -3,7 +3,7 @@
 use super::*;
 use witan_ledger::records::Record;
 use witan_ledger::{EpochLink, EpochRecord, Member, PortableEpoch, UnsoundEpoch, ValidatorRecord};
-use witan_light::{Bound, Checkpoint, VerifiedEpoch};
+use witan_light::{Bound, Checkpoint, Retired, VerifiedEpoch};
 use witan_types::{BlockId, PublicKey};
 
 /// Every epoch has four validators of its own: those of epoch e are 4(e-1), 4(e-1)+1, ...
@@ -289,7 +289,8 @@ fn that_there_is_no_such_epoch_is_said() {
 #[test]
 fn from_a_checkpoint_later_epochs_follow_and_nothing_of_genesis_counts() {
     let checkpoint = Checkpoint { chain: genesis().chain(), epoch: Epoch(3), hash: record(0, 3).hash() };
-    let mut verifier = Verifier::from_checkpoint(&checkpoint, &record(0, 3)).unwrap();
+    let mut verifier =
+        Verifier::from_checkpoint_with(&checkpoint, &record(0, 3), Retired::Unlisted(None)).unwrap();
     assert_eq!(verifier.chain(), genesis().chain());
     assert_eq!(verifier.verify_header(&block(0, 3, 25)), Ok(()));
     let unknown = LightError::UnknownEpoch(GroupId(0), Epoch(1));
@@ -308,7 +309,8 @@ fn from_a_checkpoint_later_epochs_follow_and_nothing_of_genesis_counts() {
 fn a_checkpoint_names_one_record_of_one_chain() {
     let checkpoint = Checkpoint { chain: genesis().chain(), epoch: Epoch(3), hash: record(0, 3).hash() };
     let refused = |checkpoint: &Checkpoint, record: &EpochRecord| {
-        let verdict = Verifier::from_checkpoint(checkpoint, record).map(|verifier| verifier.chain());
+        let verdict = Verifier::from_checkpoint_with(checkpoint, record, Retired::Unlisted(None))
+            .map(|verifier| verifier.chain());
         assert!(matches!(verdict, Err(LightError::NotTheCheckpoint { .. })), "{verdict:?}");
     };
     refused(&checkpoint, &record(0, 2));
@@ -317,7 +319,11 @@ fn a_checkpoint_names_one_record_of_one_chain() {
     refused(&of_a_group, &record(1, 3));
 
     let other = Genesis { name: "another".into(), ..genesis() }.chain();
-    let elsewhere = Verifier::from_checkpoint(&Checkpoint { chain: other, ..checkpoint }, &record(0, 3));
+    let elsewhere = Verifier::from_checkpoint_with(
+        &Checkpoint { chain: other, ..checkpoint },
+        &record(0, 3),
+        Retired::Unlisted(None),
+    );
     let expected = LightError::WrongChain { expected: other, found: genesis().chain() };
     assert_eq!(elsewhere.unwrap().verify_header(&block(0, 3, 25)), Err(expected));
 }
@@ -327,7 +333,7 @@ fn when_an_epoch_closes_is_not_taken_from_a_record_of_which_only_the_hash_is_pro
     let checkpoint = Checkpoint { chain: genesis().chain(), epoch: Epoch(3), hash: record(0, 3).hash() };
     let mut closed = record(0, 3);
     closed.closed = Some((1, BlockId(hash("forged"))));
-    let verifier = Verifier::from_checkpoint(&checkpoint, &closed).unwrap();
+    let verifier = Verifier::from_checkpoint_with(&checkpoint, &closed, Retired::Unlisted(None)).unwrap();
     assert_eq!(verifier.verify_header(&block(0, 3, 25)), Ok(()));
     let mut step = link(1);
     step.record.closed = closed.closed;

@@ -5,10 +5,10 @@ mod transfer;
 pub use transfer::AdminFile;
 
 use super::RpcConfig;
-use super::answer::{Answer, Answers, Draft, error_under};
-use super::fault::Fault;
-use super::http::{HttpAnswer, Received, receive, refuse, reply, too_large};
-use super::request::{self, Call, CallId, Message, Request};
+use super::jsonrpc::answer::{Answer, Answers, Draft, error_under};
+use super::jsonrpc::fault::Fault;
+use super::jsonrpc::request::{self, Call, CallId, Message, Request};
+use super::transport::http::{HttpAnswer, Received, receive, refuse, reply, too_large};
 use crate::download::Download;
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};

@@ -1,9 +1,9 @@
 //! What the node must be able to do for its users.
 
+pub(super) mod followed;
+pub(super) mod listing;
+
 use super::Followed;
-use super::listing::{
-    EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice, Trial,
-};
 use crate::error::RpcError;
 use crate::parameter::{At, Order, TransactionDetail, Wait};
 use crate::view::{
@@ -13,6 +13,7 @@ use crate::view::{
     SealView, ShardView, SignerPage, SimulationView, SlotView, StateValue, TxStatusView, ValidatorSetView,
     VersionView,
 };
+use listing::{EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice, Trial};
 use std::net::IpAddr;
 use std::time::Duration;
 use witan_types::{Account, Epoch, GroupId, Height, Key, SignedTransaction, Transaction, TxId};

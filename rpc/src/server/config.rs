@@ -1,6 +1,6 @@
 //! What the server is told.
 
-use super::auth::Token;
+use super::access::auth::Token;
 use crate::subscriptions::MAX_SUBSCRIPTIONS_OF_NODE;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;

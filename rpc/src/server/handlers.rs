@@ -11,11 +11,11 @@ mod transaction;
 
 pub(super) use state::{read_key, read_prefix};
 
-use super::answer::Draft;
-use super::grant::Grant;
-use super::rules::{Rule, authorize};
-use super::shares::Shares;
-use super::source::Source;
+use super::access::grant::Grant;
+use super::access::rules::{Rule, authorize};
+use super::jsonrpc::answer::Draft;
+use super::limits::shares::Shares;
+use super::limits::source::Source;
 use super::{Backend, RpcConfig};
 use crate::any_json::AnyJson;
 use crate::encoding::Encoding;

@@ -1,12 +1,17 @@
 //! What callers may cost the node: a rate, calls under way, and bytes in memory.
 
+pub(super) mod proxies;
+mod rate_limit;
+pub(super) mod shares;
+pub(super) mod source;
+
 use super::RpcConfig;
-use super::rate_limit::RateLimiter;
-use super::shares::{Full, Share, Shares};
-use super::source::Source;
 use crate::error::RpcError;
 use crate::method::Method as _;
 use crate::methods::{SubmitTransaction, cost};
+use rate_limit::RateLimiter;
+use shares::{Full, Share, Shares};
+use source::Source;
 use std::sync::Arc;
 use std::time::Instant;
 

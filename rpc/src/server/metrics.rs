@@ -1,8 +1,8 @@
 //! The metrics port, and the RPC server's own metrics.
 
-use super::http::{HttpAnswer, refuse};
-use super::listen::bind;
-use super::probes::Probe;
+use super::transport::http::{HttpAnswer, refuse};
+use super::transport::listen::bind;
+use super::transport::probes::Probe;
 use crate::view::Health;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -32,6 +32,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// If the address can't be listened on.
+#[deprecated(note = "use `start_metrics_with_probes`")]
 pub async fn start_metrics<F>(address: SocketAddr, figures: F) -> io::Result<SocketAddr>
 where
     F: Fn() -> String + Clone + Send + 'static,

@@ -3,8 +3,10 @@
 //! A cursor ends with the generations of the blocks that it depends on. Those of genesis are omitted, so released nodes
 //! understand every cursor until there is a recovery. In a local network, its incarnation comes last.
 
+pub(super) mod cursor;
+
+use super::Backend;
 use super::lineage::Lineages;
-use super::{Backend, cursor};
 use crate::error::RpcError;
 use crate::view::{Bookmark, Generation, Incarnation, Position};
 use borsh::{BorshDeserialize, BorshSerialize};

@@ -9,12 +9,12 @@ mod pages;
 mod transaction;
 pub(super) mod vacancies;
 
-use super::dispatch::Asked;
+use super::access::rules::{Rule, authorize};
+use super::access::tokens::Session;
 use super::handlers::Service;
-use super::outflow::Outflow;
-use super::rules::{Rule, authorize};
-use super::shares::{Full, Share};
-use super::tokens::Session;
+use super::jsonrpc::dispatch::Asked;
+use super::limits::shares::{Full, Share};
+use super::transport::outflow::Outflow;
 use crate::error::RpcError;
 use crate::method::{Arguments, Method as _};
 use crate::subscription::Subscription;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use witan_rpc::encoding::write_hex;
-use witan_rpc::server::{start_metrics, start_metrics_with_probes};
+use witan_rpc::server::start_metrics_with_probes;
 use witan_rpc::*;
 use witan_types::Wire as _;
 
@@ -132,7 +132,10 @@ async fn a_devnet_limits_its_own_machine_only_if_told_to() {
 
 #[tokio::test]
 async fn figures_are_there_beside_connections_that_ask_for_nothing() {
-    let address = start_metrics("127.0.0.1:0".parse().unwrap(), || "up 1\n".to_owned()).await.unwrap();
+    #[allow(deprecated, reason = "the released form must keep working")]
+    let address = witan_rpc::server::start_metrics("127.0.0.1:0".parse().unwrap(), || "up 1\n".to_owned())
+        .await
+        .unwrap();
     let _idle = (TcpStream::connect(address).await.unwrap(), TcpStream::connect(address).await.unwrap());
     let answer = get(address, "/metrics").await;
     assert_eq!((answer.status, answer.body.as_str()), (200, "up 1\n"));

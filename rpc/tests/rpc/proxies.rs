@@ -6,14 +6,16 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
-use witan_rpc::{RpcConfig, RpcServer, start_behind_proxies};
+use witan_rpc::server::{Tokens, start_with_tokens};
+use witan_rpc::{RpcConfig, RpcServer};
 
 /// Calls in a row, of which a limit of one a second refuses some.
 const CALLS: usize = 50;
 
 async fn serve(trusted: &str, devnet: bool) -> RpcServer {
     let config = RpcConfig { devnet, calls_per_second: 1, ..RpcConfig::default() };
-    start_behind_proxies(config, vec![trusted.parse().unwrap()], Arc::new(FakeNode::default())).await.unwrap()
+    let proxies = vec![trusted.parse().unwrap()];
+    start_with_tokens(config, proxies, None, Tokens::default(), Arc::new(FakeNode::default())).await.unwrap()
 }
 
 fn is_limited(answer: &Value) -> bool {

@@ -1,11 +1,11 @@
 //! The processes under `witan lock`, abandoned attempts, and skewed clocks.
 
 use super::writer;
-use crate::command::finish;
-use crate::epochs::json;
-use crate::network::{Testnet, binary, signal, tell_story};
-use crate::slots::Slot;
-use crate::wait::{require, satisfying, until};
+use crate::harness::command::finish;
+use crate::harness::network::{Testnet, binary, signal, tell_story};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require, satisfying, until};
+use crate::membership::epochs::json;
 use nix::sys::signal::Signal;
 use std::process::Stdio;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! `witan lock` with holders that die, pause or lose their key.
 
 use super::{failure, key_in};
-use crate::command::{finish, text};
-use crate::epochs::json;
-use crate::network::{Testnet, in_three_groups, signal, tell};
-use crate::wait::{at_least, require_eq, satisfying, until};
+use crate::harness::command::{finish, text};
+use crate::harness::network::{Testnet, in_three_groups, signal, tell};
+use crate::harness::wait::{at_least, require_eq, satisfying, until};
+use crate::membership::epochs::json;
 use nix::sys::signal::Signal;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -3,9 +3,9 @@
 use super::both::Both;
 use super::shape::differs;
 use super::world::{World, hex, hex_key};
-use crate::bad_input::refused;
-use crate::network::{DEADLINE, Testnet, put};
-use crate::wait::{require, until};
+use crate::harness::network::{DEADLINE, Testnet, put};
+use crate::harness::wait::{require, until};
+use crate::rpc::bad_input::refused;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use super::both::{Both, check_error};
 use super::shape::violates;
 use super::wire::Socket;
 use super::world::World;
-use crate::network::Testnet;
+use crate::harness::network::Testnet;
 use serde_json::{Map, Value, json};
 use witan_rpc::Encoding;
 use witan_rpc::transaction_json::{signed_to_json, unsigned_from_json, unsigned_to_json};

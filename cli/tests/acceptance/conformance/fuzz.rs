@@ -8,7 +8,7 @@ mod maker;
 use super::wire::{Http, Socket};
 use super::world::{World, hex, hex_key, keys};
 use crate::contracts::transfer;
-use crate::network::{Testnet, put};
+use crate::harness::network::{Testnet, put};
 use futures::future::join_all;
 use maker::{Expected, Maker, Message};
 use serde_json::value::RawValue;
@@ -268,7 +268,7 @@ async fn clients(testnet: &Testnet, world: &World, seed: u64) -> Vec<Client> {
 pub(crate) async fn requests_at_random(testnet: &Testnet, world: &World) {
     let requests: usize = setting("WITAN_FUZZ_REQUESTS", REQUESTS);
     // The suite is repeatable, while each campaign explores new requests.
-    let seed = if requests == REQUESTS { crate::seed::next() } else { rand::random() };
+    let seed = if requests == REQUESTS { crate::harness::seed::next() } else { rand::random() };
     let seed: u64 = setting("WITAN_FUZZ_SEED", seed % 1_000_000_000);
     println!("    WITAN_FUZZ_SEED={seed} WITAN_FUZZ_REQUESTS={requests}");
     let (before, started) = (testnet.pids(), Instant::now());

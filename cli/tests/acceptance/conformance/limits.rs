@@ -3,8 +3,8 @@
 use super::both::{Both, in_short};
 use super::wire::{Heard, Http, Socket};
 use super::world::{PATIENCE, hex};
-use crate::network::Testnet;
-use crate::wait::{POLL, until};
+use crate::harness::network::Testnet;
+use crate::harness::wait::{POLL, until};
 use serde_json::{Value, json};
 use witan_rpc::{TransactionState, Wait};
 use witan_types::{Key, Op, SignedTransaction};
@@ -174,7 +174,7 @@ pub(crate) async fn subscriptions(testnet: &Testnet) {
     let end = json!({"jsonrpc": "2.0", "id": 66, "method": "consensus_unsubscribe", "params": [first]});
     assert!(socket.send(end.to_string().as_bytes()).await);
     assert_eq!(answer_to(&mut socket, 66).await["result"], true);
-    let deadline = std::time::Instant::now() + crate::network::DEADLINE;
+    let deadline = std::time::Instant::now() + crate::harness::network::DEADLINE;
     for number in 67.. {
         let call =
             json!({"jsonrpc": "2.0", "id": number, "method": "consensus_subscribe", "params": {"group": 1}});

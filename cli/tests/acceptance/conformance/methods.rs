@@ -12,7 +12,7 @@ mod transaction;
 use super::both::Both;
 use super::shape::{differs, violates};
 use super::world::World;
-use crate::network::Testnet;
+use crate::harness::network::Testnet;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

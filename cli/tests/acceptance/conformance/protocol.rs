@@ -2,7 +2,7 @@
 
 use super::both::{Both, in_short};
 use super::wire::{Heard, Http, Socket, host_of};
-use crate::network::Testnet;
+use crate::harness::network::Testnet;
 use serde_json::json;
 
 /// A call of a method that needs nothing, under this id.

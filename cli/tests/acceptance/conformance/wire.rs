@@ -1,6 +1,6 @@
 //! Clients that send exactly the bytes they are given: HTTP/1.1 over one connection, and WebSocket (RFC 6455).
 
-use crate::network::DEADLINE;
+use crate::harness::network::DEADLINE;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -1,8 +1,8 @@
 //! What the network holds when its methods are tried.
 
 use crate::contracts::{SUPPLY, TOKEN, deployment};
-use crate::epochs::govern;
-use crate::network::{Testnet, put};
+use crate::harness::network::{Testnet, put};
+use crate::membership::epochs::govern;
 use serde_json::{Value, json};
 use std::time::Duration;
 use witan_rpc::{TransactionState, Wait};

@@ -3,10 +3,10 @@
 use super::{
     SUPPLY, TOKEN, account, deploy_token, deployment, refusal_of, send, send_through, transfer, upgrade,
 };
-use crate::command::{run, text};
-use crate::epochs::govern;
-use crate::network::Testnet;
-use crate::traffic::LIFETIME;
+use crate::harness::command::{run, text};
+use crate::harness::network::Testnet;
+use crate::harness::traffic::LIFETIME;
+use crate::membership::epochs::govern;
 use witan_rpc::{At, Client, ClientError, RpcError, TxStatusView, WriteError};
 use witan_testnet::unix_ms;
 use witan_types::Account;

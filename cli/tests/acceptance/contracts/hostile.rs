@@ -2,8 +2,8 @@
 
 use super::{ask, deployment, describe, result_of, send};
 use crate::conformance::keys_of_both_groups;
-use crate::network::{DEADLINE, Testnet, put};
-use crate::wait::{require_eq, until};
+use crate::harness::network::{DEADLINE, Testnet, put};
+use crate::harness::wait::{require_eq, until};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::cell::Cell;

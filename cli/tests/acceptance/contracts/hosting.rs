@@ -4,8 +4,8 @@ use super::{
     SUPPLY, TOKEN, account, ask, balance, balance_query, decide, deploy_token, deployment, describe,
     result_of, send, send_through, transfer,
 };
-use crate::epochs::govern;
-use crate::network::Testnet;
+use crate::harness::network::Testnet;
+use crate::membership::epochs::govern;
 use serde_json::{Value, json};
 use witan_rpc::transaction_json::unsigned_to_json;
 use witan_rpc::{Encoding, Writer};

@@ -1,9 +1,9 @@
 //! Contracts on a node that no longer has the blocks that deployed them.
 
 use super::{account, balance, deploy_token, describe, result_of, send, transfer};
-use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet};
-use crate::wait::{require, until};
+use crate::harness::command::{run, text};
+use crate::harness::network::{DEADLINE, Testnet};
+use crate::harness::wait::{require, until};
 use witan_rpc::view::Position;
 use witan_rpc::{EventNews, Since};
 use witan_types::GroupId;

@@ -4,11 +4,11 @@ mod events;
 mod market;
 
 use super::{TOKEN, account, ask, describe, send, upgrade};
-use crate::command::{run, text};
-use crate::epochs::{govern, json};
-use crate::network::{Testnet, signal, tell_story};
-use crate::slots::Slot;
-use crate::wait::{at_least, find, until};
+use crate::harness::command::{run, text};
+use crate::harness::network::{Testnet, signal, tell_story};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{at_least, find, until};
+use crate::membership::epochs::{govern, json};
 use market::{Market, SWAP};
 use nix::sys::signal::Signal;
 use serde_json::json;

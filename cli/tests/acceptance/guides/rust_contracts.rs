@@ -1,9 +1,9 @@
 //! The contract calls of the Rust client, as `docs/clients.md` describes them.
 
 use super::page::repository;
-use crate::epochs::govern;
-use crate::network::{DEADLINE, Testnet, tell_story};
-use crate::slots::Slot;
+use crate::harness::network::{DEADLINE, Testnet, tell_story};
+use crate::harness::slots::Slot;
+use crate::membership::epochs::govern;
 use witan_rpc::{At, EventNews, Since, Writer};
 use witan_testnet::local::Spec;
 

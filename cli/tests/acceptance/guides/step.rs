@@ -9,7 +9,7 @@
 use super::page::{Code, Page};
 use super::pattern::{self, WILDCARD};
 use super::terminal::Terminal;
-use crate::network::DEADLINE;
+use crate::harness::network::DEADLINE;
 use std::time::{Duration, Instant};
 
 const PROMPT: &str = "$ ";

@@ -4,7 +4,7 @@
 //! does not detect a missing required argument, which prose may omit.
 
 use super::page::Page;
-use crate::command::{finish, witan};
+use crate::harness::command::{finish, witan};
 
 /// Replaces a placeholder whose type the parser checks.
 fn example(word: &str) -> &str {

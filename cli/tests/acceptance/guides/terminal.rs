@@ -1,7 +1,7 @@
 //! A shell in an empty folder, with the binary on its path and with ports of its own.
 
-use crate::network::binary;
-use crate::slots::Slot;
+use crate::harness::network::binary;
+use crate::harness::slots::Slot;
 use std::cell::RefCell;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -82,7 +82,7 @@ impl Terminal {
         let seed = if start == DEV || command.contains("--seed") {
             String::new()
         } else {
-            format!("--seed {}", crate::seed::next())
+            format!("--seed {}", crate::harness::seed::next())
         };
         command.replace(FREE_PORTS, "").replace(start, &format!("{start} --port-base {base} {seed}"))
     }

@@ -1,10 +1,10 @@
 //! Slot moves and engine swaps with Paxos and primary-backup.
 
 use super::{LIFETIME, govern, json, key_in, reaches, signed, submit};
-use crate::command::text;
-use crate::network::{Testnet, from_nothing, put, signal, tell_story};
-use crate::slots::Slot;
-use crate::wait::{require, until};
+use crate::harness::command::text;
+use crate::harness::network::{Testnet, from_nothing, put, signal, tell_story};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Exports under the cross-shard bank load, and during slot moves.
 
 use super::{ACCOUNTS, LIFETIME, govern, in_shards, json};
-use crate::export::{export, rows, verifies};
-use crate::network::Testnet;
+use crate::harness::network::Testnet;
+use crate::storage::export::{export, rows, verifies};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;

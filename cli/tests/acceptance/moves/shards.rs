@@ -1,10 +1,10 @@
 //! Shards that are added and drained on real processes.
 
 use super::{ACCOUNTS, BRIEF, LIFETIME, govern, in_shards, json, key_in, reaches, signed, submit};
-use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, from_nothing, put, signal, tell_story, text_of};
-use crate::slots::Slot;
-use crate::wait::{require, require_eq, until};
+use crate::harness::command::{run, text};
+use crate::harness::network::{DEADLINE, Testnet, from_nothing, put, signal, tell_story, text_of};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require, require_eq, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use std::cell::Cell;

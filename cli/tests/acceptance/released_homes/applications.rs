@@ -1,7 +1,7 @@
 //! Expiries, write permissions, slot owners and contracts that a release stored still govern new blocks.
 
 use super::fixture::{Applications, Fixture};
-use crate::wait::require_eq;
+use crate::harness::wait::require_eq;
 use serde_json::Value;
 
 pub(super) async fn stored_rules_apply(fixture: &Fixture, keys: &Applications) {

@@ -3,9 +3,9 @@
 use super::compare::difference;
 use super::fixture::{Fixture, Offline};
 use super::{ALL_ENGINES, files};
-use crate::command::text;
-use crate::network::runtime;
-use crate::slots::Slot;
+use crate::harness::command::text;
+use crate::harness::network::runtime;
+use crate::harness::slots::Slot;
 
 #[test]
 fn ledgers_snapshots_and_exports_verify_and_restore_offline() {

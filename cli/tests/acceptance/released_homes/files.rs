@@ -1,8 +1,8 @@
 //! Checks that need no network: the fixtures' checksums, and the chain ids of their genesis files.
 
 use super::ADVICE;
-use crate::command::{run, text};
-use crate::network::runtime;
+use crate::harness::command::{run, text};
+use crate::harness::network::runtime;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,10 +1,10 @@
 //! One network of a release, unpacked into a temporary folder and moved to free ports.
 
 use super::{ADVICE, files};
-use crate::command::{Said, finish};
-use crate::http;
-use crate::network::{DEADLINE, Testnet};
-use crate::wait::{Unmet, require_eq, until};
+use crate::harness::command::{Said, finish};
+use crate::harness::http;
+use crate::harness::network::{DEADLINE, Testnet};
+use crate::harness::wait::{Unmet, require_eq, until};
 use regex::{Captures, Regex};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use super::compare::difference;
 use super::fixture::{Fixture, Pending};
-use crate::network::put;
-use crate::wait::{require, require_eq};
+use crate::harness::network::put;
+use crate::harness::wait::{require, require_eq};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;

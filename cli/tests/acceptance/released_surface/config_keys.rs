@@ -3,8 +3,8 @@
 
 use super::facts::{self, Facts};
 use super::witan;
-use crate::command::finish;
-use crate::network::runtime;
+use crate::harness::command::finish;
+use crate::harness::network::runtime;
 use std::collections::BTreeSet;
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 
 use super::facts::{self, Facts};
 use super::json_output::add_shape;
-use crate::network::DEADLINE;
+use crate::harness::network::DEADLINE;
 use serde_json::Value;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,

@@ -2,9 +2,9 @@
 
 use super::facts::{self, Facts};
 use super::witan;
-use crate::command::{Said, finish};
-use crate::network::DEADLINE;
-use crate::wait::{satisfying, until};
+use crate::harness::command::{Said, finish};
+use crate::harness::network::DEADLINE;
+use crate::harness::wait::{satisfying, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -2,8 +2,8 @@
 
 use super::endpoints::scrape;
 use super::facts::{self, Facts};
-use crate::network::Testnet;
-use crate::wait::{require, until};
+use crate::harness::network::Testnet;
+use crate::harness::wait::{require, until};
 use regex::Regex;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

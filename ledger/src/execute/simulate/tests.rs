@@ -28,7 +28,7 @@ fn execute(ledger: &mut Ledger<MemoryStore>, time_ms: u64, list: Vec<Transaction
 
 fn simulate(ledger: &Ledger<MemoryStore>, time_ms: u64, transaction: &Transaction) -> TriedPart {
     let signed = signed(transaction.clone());
-    try_part(ledger.store(), &genesis(), ledger.tip(), time_ms, &signed).unwrap()
+    try_part_under(ledger.store(), (&genesis(), None), ledger.tip(), time_ms, &signed).unwrap()
 }
 
 fn together(transaction: &Transaction, part: TriedPart) -> Simulated {
@@ -160,6 +160,6 @@ fn a_record_that_can_not_be_read_is_an_error_and_not_an_answer() {
     Arc::make_mut(&mut commit).changes = vec![(record.clone(), Some(entry))];
     ledger.store_mut().apply(&commit);
     let tried = signed(transaction(1, vec![], vec![Op::Get { key: Key::from("a") }]));
-    let said = try_part(ledger.store(), &genesis(), ledger.tip(), GENESIS_MS + 20, &tried);
+    let said = try_part_under(ledger.store(), (&genesis(), None), ledger.tip(), GENESIS_MS + 20, &tried);
     assert!(matches!(said, Err(LedgerError::Record { key, .. }) if key == record));
 }

@@ -1,7 +1,7 @@
 //! Simulated across groups: what is said is what comes of the transaction if nothing else happens meanwhile.
 
 use super::*;
-use crate::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part};
+use crate::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part_under};
 use crate::value::Entry;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -19,7 +19,10 @@ impl Network {
         let tried = |group: GroupId| {
             let ledger = &self.ledgers[&group];
             let time_ms = ledger.tip().time_ms + 10;
-            (group, try_part(ledger.store(), &self.genesis, ledger.tip(), time_ms, signed).unwrap())
+            (
+                group,
+                try_part_under(ledger.store(), (&self.genesis, None), ledger.tip(), time_ms, signed).unwrap(),
+            )
         };
         groups.into_iter().map(tried).collect()
     }

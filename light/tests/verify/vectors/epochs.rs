@@ -4,7 +4,7 @@ use super::*;
 use crate::epochs::{absent, block, block_by, holding, link, portable, record};
 use witan_ledger::records::Record;
 use witan_ledger::{EpochRecord, PortableEpoch};
-use witan_light::Checkpoint;
+use witan_light::{Checkpoint, Retired};
 use witan_types::BlockId;
 
 type Change = fn(&mut PortableEpoch);
@@ -62,7 +62,8 @@ fn checkpoint() -> Checkpoint {
 }
 
 fn from_checkpoint() -> Verifier {
-    Verifier::from_checkpoint(&checkpoint(), &with_forged_end(record(0, 3))).unwrap()
+    Verifier::from_checkpoint_with(&checkpoint(), &with_forged_end(record(0, 3)), Retired::Unlisted(None))
+        .unwrap()
 }
 
 pub(super) fn shown_checkpoint() -> serde_json::Value {

@@ -7,9 +7,9 @@ use crate::methods::{
     GetMembership, GetSeal, ListBlocks, ListSigners, ListWriteRules, MAX_PAGE, Recover,
 };
 use crate::parameter::{At, Order, TransactionDetail};
-use crate::server::cursor::{self, BlockCursor};
 use crate::server::lineage::{Lineages, last_read};
 use crate::server::paging::Paging;
+use crate::server::paging::cursor::{self, BlockCursor};
 use crate::view::{self, Position};
 use witan_types::Epoch;
 

@@ -5,7 +5,7 @@ use super::transaction::{check_size, read_signed};
 use super::{Handle, Service, page, write_as};
 use crate::error::RpcError;
 use crate::methods::{ListEvidence, ListHistory, ListTransactions, SimulateTransaction};
-use crate::server::cursor;
+use crate::server::paging::cursor;
 use crate::server::paging::{Blocks, Paging};
 use crate::server::{EvidenceFrom, HistoryFrom, HistoryOwner, ListFrom, Trial};
 use crate::transaction_json::unsigned_from_json;

@@ -8,8 +8,8 @@ use crate::methods::{
     ListMoves, ListShards, MAX_KEYS, MAX_PAGE, ScanEntries,
 };
 use crate::parameter::{At, Order};
-use crate::server::cursor::{self, LockCursor, ScanCursor};
 use crate::server::paging::Paging;
+use crate::server::paging::cursor::{self, LockCursor, ScanCursor};
 use crate::server::{LockNext, ScanNext, ScanRange};
 use crate::view::{self, ManyValues};
 use witan_types::Key;

@@ -7,7 +7,7 @@ use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::{NotReady, RpcError};
 use crate::parameter::Since;
-use crate::server::followed::{Heights, ShardHistory};
+use crate::server::backend::followed::{Heights, ShardHistory};
 use crate::server::handlers::{Service, read_prefix};
 use crate::server::lineage::{Lineages, last_read};
 use crate::subscriptions::progress::Progress;

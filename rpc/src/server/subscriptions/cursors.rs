@@ -4,7 +4,7 @@
 
 use crate::error::{NotReady, RpcError};
 use crate::parameter::Since;
-use crate::server::followed::{Departure, Heights, ShardHistory};
+use crate::server::backend::followed::{Departure, Heights, ShardHistory};
 use crate::view::{Bookmark, Position};
 use std::collections::BTreeMap;
 use witan_types::{GroupId, Height};

@@ -2,10 +2,10 @@
 
 use super::End;
 use crate::error::{ErrorView, RpcError};
-use crate::server::grant::Grant;
+use crate::server::access::grant::Grant;
+use crate::server::access::tokens::Session;
 use crate::server::handlers::Service;
-use crate::server::outflow::Outflow;
-use crate::server::tokens::Session;
+use crate::server::transport::outflow::Outflow;
 use crate::subscriptions::progress::Interruption;
 use crate::view::{Bookmark, Last, Notification, Told};
 use jsonrpsee::server::SubscriptionSink;

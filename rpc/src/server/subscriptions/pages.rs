@@ -4,7 +4,7 @@ use super::cursors::{Subject, block};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::parameter::{At, TransactionDetail};
-use crate::server::followed::{ChangedKey, NewsSlice};
+use crate::server::backend::followed::{ChangedKey, NewsSlice};
 use crate::server::handlers::{Service, write_as};
 use crate::view::{
     AccountTransaction, BlockNews, ContractEvent, EventNews, FollowedBlock, Generation, Position, ReadPoint,

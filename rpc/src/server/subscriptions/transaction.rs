@@ -5,7 +5,7 @@ use super::pages::Reading;
 use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
-use crate::server::followed::Heights;
+use crate::server::backend::followed::Heights;
 use crate::server::handlers::{Service, write_as};
 use crate::subscriptions::SubscribeTransactions;
 use crate::view::{TransactionNews, TransactionState, TxStatusView};

@@ -10,7 +10,7 @@ mod defaults;
 use super::cursors::{block, departures_before, last_freeze, syncing, vacated_after};
 use crate::error::RpcError;
 use crate::server::Backend;
-use crate::server::followed::{Departure, ShardHistory};
+use crate::server::backend::followed::{Departure, ShardHistory};
 use crate::view::{Bookmark, Position};
 use std::collections::BTreeMap;
 use witan_types::{GroupId, Height};

@@ -1,9 +1,9 @@
 //! A subscriber to the events of the token that moves.
 
 use super::market::Market;
-use crate::network::{DEADLINE, Testnet};
-use crate::subscriptions::is_away;
-use crate::wait::POLL;
+use crate::harness::network::{DEADLINE, Testnet};
+use crate::harness::wait::POLL;
+use crate::rpc::subscriptions::is_away;
 use std::collections::BTreeMap;
 use std::time::Instant;
 use witan_rpc::parameter::IdText;

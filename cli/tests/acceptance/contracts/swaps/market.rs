@@ -4,9 +4,9 @@
 //! swap shows another price.
 
 use crate::contracts::{SUPPLY, account, balance, call, decide, deploy_token, deployment, send, transfer};
-use crate::network::Testnet;
-use crate::subscriptions::is_away;
-use crate::wait::{POLL, at_least, until};
+use crate::harness::network::Testnet;
+use crate::harness::wait::{POLL, at_least, until};
+use crate::rpc::subscriptions::is_away;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use witan_rpc::server::ScanRange;

@@ -3,7 +3,7 @@
 
 use super::{Past, Tenures};
 use crate::error::RpcError;
-use crate::server::followed::{Departure, ShardHistory};
+use crate::server::backend::followed::{Departure, ShardHistory};
 use crate::server::subscriptions::cursors::{block, is_readable, lags, last_freeze, syncing, vacated_after};
 use crate::view::{Bookmark, Position};
 use std::collections::{BTreeMap, BTreeSet};

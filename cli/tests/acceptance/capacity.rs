@@ -1,0 +1,6 @@
+//! Networks under load, and the limits that share out their capacity.
+
+mod bench;
+mod budget;
+mod fairness;
+mod overload;
