@@ -3,6 +3,7 @@
 //! Each command is a module of `commands`. This file parses the command line, runs the command and turns its result into
 //! an exit code: 0 for success, 1 for an error, 2 for wrong usage.
 
+mod command_line;
 mod commands;
 mod context;
 mod error;
@@ -12,6 +13,7 @@ mod owner;
 mod profile;
 #[cfg(test)]
 mod released_surface;
+mod support;
 
 use error::CliError;
 use output::Output;
@@ -29,22 +31,22 @@ pub fn main() -> ExitCode {
     if words.get(1).is_some_and(|word| word == commands::lock::watchdog::FLAG) {
         return ExitCode::from(report(Output::new(false), commands::lock::watchdog::run()));
     }
-    let code = match commands::Cli::read(words.iter().cloned()) {
+    let code = match command_line::Cli::read(words.iter().cloned()) {
         Ok(cli) => {
-            let is_node = matches!(cli.command, commands::Command::Start(_));
+            let is_node = matches!(cli.command, command_line::Command::Start(_));
             let mut context = context::Context::new(cli.global);
             if is_node {
                 context.output = context.output.of_node();
             }
             context.output.warn_all(&cli.warnings);
-            let result = owner::run(cli.command, cli.home.as_deref(), &context);
+            let result = command_line::run(cli.command, cli.home.as_deref(), &context);
             if is_node {
                 exit_node(context.output, result);
             }
             report(context.output, result)
         }
-        Err(error) if commands::wants_json(&words, &error) => {
-            report(Output::new(true), Err(commands::misuse(&error)))
+        Err(error) if command_line::wants_json(&words, &error) => {
+            report(Output::new(true), Err(command_line::misuse(&error)))
         }
         Err(error) => error.exit(),
     };

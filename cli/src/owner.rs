@@ -1,7 +1,5 @@
 //! Root works on another user's home as that user, so that even a killed command leaves no file that the node cannot open.
 
-use crate::commands::{self, Command};
-use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Output;
 use clap::ArgMatches;
@@ -55,7 +53,7 @@ fn home_of_key(key: &Path) -> Option<PathBuf> {
 
 /// If root runs this thread and `home` is another user's, makes it that user for good, with the threads and processes
 /// that it starts. Returns that user's ID.
-fn assume(home: &Path, is_check: bool, output: Output) -> Result<Option<u32>, CliError> {
+pub(crate) fn assume(home: &Path, is_check: bool, output: Output) -> Result<Option<u32>, CliError> {
     static WARNING: std::sync::Once = std::sync::Once::new();
     let Some(owner) = Owner::of(home).filter(|_| rustix::process::geteuid().is_root()) else {
         return Ok(None);
@@ -84,7 +82,7 @@ fn assume(home: &Path, is_check: bool, output: Output) -> Result<Option<u32>, Cl
 /// After [`assume`], gives up reading what the owner cannot, so that a check finds what would stop the node. The right stays
 /// if the home itself needs it, like a container's volume on the host.
 #[cfg(target_os = "linux")]
-fn limit_reading(home: &Path) -> io::Result<()> {
+pub(crate) fn limit_reading(home: &Path) -> io::Result<()> {
     use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
     let held = capabilities(None)?;
     set_capabilities(
@@ -92,19 +90,6 @@ fn limit_reading(home: &Path) -> io::Result<()> {
         CapabilitySets { effective: held.effective - CapabilitySet::DAC_READ_SEARCH, ..held },
     )?;
     Ok(rustix::fs::access(home, rustix::fs::Access::EXEC_OK).or_else(|_| set_capabilities(None, held))?)
-}
-
-/// Runs a whole command, as the owner of `home` if there is one.
-pub(crate) fn run(command: Command, home: Option<&Path>, context: &Context) -> Result<(), CliError> {
-    let Some(home) = home else { return commands::run(command, context) };
-    let is_check =
-        matches!(&command, Command::Config(args) if args.is_check()) || matches!(command, Command::Doctor(_));
-    let user = assume(home, is_check, context.output)?;
-    #[cfg(target_os = "linux")]
-    if user.is_some() && matches!(command, Command::Config(_) | Command::Doctor(_)) {
-        limit_reading(home).map_err(CliError::failed)?;
-    }
-    commands::run(command, context).map_err(|error| explain(error, user))
 }
 
 /// Runs `work` as the owner of `home`, while the calling thread keeps its identity.
@@ -124,7 +109,7 @@ pub(crate) fn within<T: Send>(
 }
 
 /// Names the assumed user in a permission error, which would otherwise puzzle root.
-fn explain(error: CliError, user: Option<u32>) -> CliError {
+pub(crate) fn explain(error: CliError, user: Option<u32>) -> CliError {
     match user.filter(|_| error.to_string().contains("Permission denied")) {
         Some(uid) => {
             CliError::failed(format!("{error} (the command ran as user {uid}, who owns the node's home)"))
@@ -186,7 +171,7 @@ impl Owner {
 
 #[cfg(test)]
 mod tests {
-    use crate::commands::Cli;
+    use crate::command_line::Cli;
 
     #[test]
     fn commands_that_can_write_to_a_home_run_as_its_owner() {

@@ -7,13 +7,14 @@ mod protocol;
 mod rate;
 mod workload;
 
-use crate::commands::testnet::{interrupted, with_bad_lines};
-use crate::commands::text;
-use crate::commands::tx::Commit;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
 use crate::profile;
+use crate::support::bad_lines::with_bad_lines;
+use crate::support::runtime::interrupted;
+use crate::support::text;
+use crate::support::transaction::Commit;
 use rate::Rate;
 use std::fmt;
 use std::net::SocketAddr;

@@ -1,9 +1,7 @@
 //! `witan completions`: a completion script for a shell.
 
-use crate::commands::Cli;
 use crate::context::Context;
 use crate::error::CliError;
-use clap::CommandFactory as _;
 
 /// Print a shell completion script.
 #[derive(clap::Args, Debug)]
@@ -17,9 +15,9 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// If stdout can't be written.
-pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
+pub(crate) fn run(args: &Args, mut parser: clap::Command, context: &Context) -> Result<(), CliError> {
     let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut Cli::command(), "witan", &mut script);
+    clap_complete::generate(args.shell, &mut parser, "witan", &mut script);
     context.output.text(&String::from_utf8_lossy(&script));
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! `witan db`: maintenance of a node's database.
 
-use super::maintenance::{HomeArg, on_node, size};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table, lines};
+use crate::support::maintenance::{HomeArg, on_node, size};
 use serde_json::json;
 use std::fmt::Write as _;
 use witan_node::home::Home;

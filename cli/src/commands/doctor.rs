@@ -4,10 +4,10 @@ mod machine;
 mod network;
 mod startup;
 
-use crate::commands::maintenance::HomeArg;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::maintenance::HomeArg;
 use serde::Serialize;
 use witan_node::config::{Config, Overrides};
 use witan_node::genesis_file::{DEVNET, GenesisFile};

@@ -2,10 +2,10 @@
 
 mod merge;
 
-use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::lines;
+use crate::support::remote::failed;
 use futures::future::join_all;
 use merge::{Answer, GroupFacts};
 use std::time::Duration;

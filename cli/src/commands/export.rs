@@ -2,10 +2,11 @@
 
 mod source;
 
-use super::maintenance::{size, with_progress};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::genesis;
+use crate::support::maintenance::{describe_export, with_progress};
 use source::{FromFile, FromNode};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -73,15 +74,15 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
             .warn("the manifest is over three quarters of its size limit: continue in a new folder soon");
     }
     context.output.result(&manifest, || {
-        format!("{}\nExported {} to {}.", table(&manifest), contents(&manifest), args.out.display())
+        format!("{}\nExported {} to {}.", table(&manifest), describe_export(&manifest), args.out.display())
     });
     Ok(())
 }
 
 fn open(args: &Args, context: &Context) -> Result<(Genesis, Box<dyn Source>), CliError> {
-    let read = |path: &Path| super::genesis::read(path, context.output).map(|file| file.genesis);
+    let read = |path: &Path| genesis::read(path, context.output).map(|file| file.genesis);
     if let Some(path) = &args.snapshot {
-        let genesis = args.genesis.clone().map_or_else(|| super::verify::local_genesis(context), Ok)?;
+        let genesis = args.genesis.clone().map_or_else(|| genesis::local(context), Ok)?;
         return Ok((read(&genesis)?, Box::new(FromFile(path.clone()))));
     }
     let home = Home::new(&args.home.clone().map_or_else(|| source::local_home(context), Ok)?);
@@ -103,16 +104,6 @@ fn table(manifest: &Manifest) -> Table {
         table.row([group.to_string(), height, blocks.unwrap_or("-".into()), root.to_owned()]);
     }
     table
-}
-
-/// The numbers of rows, and the size of the tables.
-pub(super) fn contents(manifest: &Manifest) -> String {
-    let [keys, blocks, transactions] = ["state", "blocks", "transactions"].map(|table| manifest.rows(table));
-    let bytes = size(manifest.files.iter().map(|file| file.bytes).sum());
-    match blocks {
-        0 => format!("{keys} keys ({bytes})"),
-        _ => format!("{keys} keys, {blocks} blocks and {transactions} transactions ({bytes})"),
-    }
 }
 
 #[cfg(test)]

@@ -17,10 +17,11 @@ mod source;
 mod survey;
 mod table;
 
-use crate::commands::remote::failed;
-use crate::commands::signer;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::remote::failed;
+use crate::support::signing;
+use crate::support::views::slot_map;
 use dry_run::Preview;
 use groups::Groups;
 use input::Input;
@@ -104,7 +105,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 fn preview(args: &Args, input: &Input, screen: &mut Screen, context: &Context) -> Result<Counts, CliError> {
-    let signer = match screen.pause(|| signer::find(&args.from, context)) {
+    let signer = match screen.pause(|| signing::find(&args.from, context)) {
         Ok(key) => Some(Account(key.public())),
         // The default signer belongs to a local network, which a dry run does not need.
         Err(_) if args.from == DEFAULT_SIGNER => None,
@@ -131,7 +132,7 @@ async fn load(
     screen: &mut Screen,
     context: &Context,
 ) -> Result<Counts, CliError> {
-    let key = screen.pause(|| signer::find(&args.from, context))?;
+    let key = screen.pause(|| signing::find(&args.from, context))?;
     let signer = Account(key.public());
     let mut pool = Pool::find(context)?;
     let genesis = pool.genesis().await.map_err(failed)?;
@@ -151,7 +152,7 @@ async fn load(
         let basis = Basis { shards: pool.shards().await.map_err(failed)?, ..Basis::default() };
         opened.journal.write_basis(basis, &mut opened.progress).map_err(CliError::failed)?;
     }
-    let slots = witan_testnet::slot_map(&opened.progress.basis.shards);
+    let slots = slot_map(&opened.progress.basis.shards);
     let home = move |key: &[u8]| slots.owner(&Key(key.to_vec()));
     let groups = Groups::new(move || records.next_line(), Box::new(home));
     screen.start_loading(input.survey.rows - input.survey.skipped_rows());

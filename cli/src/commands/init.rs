@@ -1,13 +1,13 @@
 //! `witan init`: makes the home of a node.
 
-use crate::commands::identity::Identity;
-use crate::commands::keys::{KeyReport, Protection};
-use crate::commands::start::setting;
-use crate::commands::{config, genesis};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::files;
 use crate::output::Output;
+use crate::support::arguments::setting;
+use crate::support::identity::Identity;
+use crate::support::keys::{KeyReport, Protection};
+use crate::support::{config, genesis};
 use serde::Serialize;
 use std::fmt::Write as _;
 use std::path::PathBuf;

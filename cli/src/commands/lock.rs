@@ -7,10 +7,9 @@ mod signals;
 mod supervisor;
 pub(crate) mod watchdog;
 
-use crate::commands::governance;
-use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::{governance, signing, text};
 use signals::Signals;
 use std::ffi::OsString;
 use std::pin::pin;
@@ -84,7 +83,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let timed_out = || CliError::failed(format!("timed out waiting for the lock {key:?}"));
     let limit = args.timeout.unwrap_or(Duration::MAX);
     let deadline = sleep(limit);
-    let writer = timeout(limit.max(MIN_CONNECT_TIME), signer::writer(&args.from, context)).await;
+    let writer = timeout(limit.max(MIN_CONNECT_TIME), signing::writer(&args.from, context)).await;
     let writer = writer.map_err(|_| timed_out())??;
     let mut signals = Signals::listen().map_err(CliError::failed)?;
     let mut lease = acquire(&args, &writer, deadline, &mut signals, context).await?.ok_or_else(timed_out)?;

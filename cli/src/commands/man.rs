@@ -1,6 +1,5 @@
 //! `witan man`: manual pages.
 
-use crate::commands::Cli;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::PathBuf;
@@ -17,11 +16,11 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// If the folder can't be written.
-pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
+pub(crate) fn run(args: &Args, parser: clap::Command, context: &Context) -> Result<(), CliError> {
     let refuse =
         |error| CliError::failed(format!("can't write manual pages to {}: {error}", args.folder.display()));
     std::fs::create_dir_all(&args.folder).map_err(refuse)?;
-    clap_mangen::generate_to(Cli::parser(), &args.folder).map_err(refuse)?;
+    clap_mangen::generate_to(parser, &args.folder).map_err(refuse)?;
     let written = serde_json::json!({"folder": args.folder});
     context.output.result(&written, || format!("wrote manual pages to {}", args.folder.display()));
     Ok(())

@@ -5,14 +5,14 @@ mod lifecycle;
 mod moves;
 mod rebalance;
 
-use crate::commands::contact::Contact;
-use crate::commands::governance::Options;
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::contact::Contact;
+use crate::support::governance::Options;
+use crate::support::nodes::Nodes;
+use crate::support::remote::{failed, with_encoding, write_readable};
+use crate::support::text;
 use witan_rpc::{LockPage, ShardView, SlotRange};
 use witan_types::{EngineKind, GroupId, SlotAssignment};
 

@@ -1,86 +1,154 @@
-//! Who signs: a development account by its index, or a key file.
+//! `witan signer`: creates, runs and inspects a remote signer.
 
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::failed;
+mod init;
+
 use crate::context::Context;
 use crate::error::CliError;
-use std::path::Path;
+use crate::output::Table;
+use serde_json::json;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use witan_node::config::Setting as _;
 use witan_node::keys::{self, Access, PasswordSource};
-use witan_rpc::Writer;
-use witan_types::{Account, Hash, PublicKey, SecretKey};
+use witan_node::signer::{self, Listen, Options, SignerHome};
+use witan_types::{Hash, NodeId};
 
-/// Connects a signer to all nodes that the command line means, so that it can fail over.
-pub(super) async fn writer(from: &str, context: &Context) -> Result<Writer, CliError> {
-    Writer::connect(Nodes::find(context)?.into_clients(), find(from, context)?).await.map_err(failed)
+const EXAMPLE: &str = "\
+Example:
+  witan signer init --home signer --chain genesis.json --key node/keys/validator.key
+  witan signer start --home signer
+  witan signer status --home signer
+
+A node uses the signer once its setting signer.address names it.";
+
+const START_EXAMPLE: &str = "\
+Example:
+  witan signer start --home signer
+  witan signer start --home signer --listen /run/witan-signer/signer.sock
+  witan signer start --home signer --listen 10.0.0.5:27900 --allow NODE_ID
+
+The signer always serves data/signer.sock in its home. `witan keys list` shows a node's id.";
+
+/// Keep a validator's key in a separate process that never signs conflicting statements.
+#[derive(clap::Args, Debug)]
+#[command(after_help = EXAMPLE)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    what: What,
 }
 
-/// The key that `--from` means: an index into the development accounts of the local network, or the path of a key
-/// file, whose password is asked for if it has one.
+#[derive(clap::Subcommand, Debug)]
+enum What {
+    Init(init::Args),
+    /// Run a signer in the foreground
+    #[command(after_help = START_EXAMPLE)]
+    Start(Start),
+    /// Show a running signer's keys, clients and progress
+    #[command(after_help = "Example:\n  witan signer status --home signer")]
+    Status(HomeArg),
+}
+
+#[derive(clap::Args, Debug)]
+struct HomeArg {
+    /// Home directory of the signer
+    #[arg(long, default_value = "witan-signer", env = "WITAN_SIGNER_HOME", hide_env_values = true)]
+    home: PathBuf,
+}
+
+#[derive(clap::Args, Debug)]
+struct Start {
+    #[command(flatten)]
+    home: HomeArg,
+    /// Also serve this Unix socket, for the signer's user and group, or this TCP address, with mutual TLS; repeatable
+    #[arg(long, value_name = "PATH|ADDRESS:PORT", value_parser = listen, value_delimiter = ',')]
+    #[arg(env = "WITAN_SIGNER_LISTEN", hide_env_values = true)]
+    listen: Vec<Listen>,
+    /// Id of a node that may connect over TLS; repeatable
+    #[arg(long, value_name = "NODE_ID", value_parser = node_id, value_delimiter = ',')]
+    #[arg(env = "WITAN_SIGNER_ALLOW", hide_env_values = true)]
+    allow: Vec<NodeId>,
+    /// Read the key password from the first line of this file instead of prompting
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+}
+
+fn listen(text: &str) -> Result<Listen, String> {
+    if text.contains('/') && !text.contains(':') {
+        return Ok(Listen::Socket(text.into()));
+    }
+    SocketAddr::read_text(text)
+        .map(Listen::Tls)
+        .map_err(|expected| format!("expected a path with a slash, or {expected}"))
+}
+
+fn node_id(text: &str) -> Result<NodeId, String> {
+    let id = text.parse().ok().map(NodeId).filter(|id| witan_node::is_node_id(*id));
+    id.ok_or_else(|| "expected a node's id, as `witan keys list` shows it".into())
+}
+
+/// Runs a subcommand.
 ///
 /// # Errors
-/// If there is no such account or file.
-pub(crate) fn find(from: &str, context: &Context) -> Result<SecretKey, CliError> {
-    match account_index(from) {
-        Some(index) => development_account(index, "--from ", context),
-        None => Ok(keys::load_with(Path::new(from), &PasswordSource::choose(None), access()?)?),
+/// If the home is unusable, or the signer cannot start or be reached.
+pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    match args.what {
+        What::Init(args) => init::run(&args, context),
+        What::Start(args) => start(args),
+        What::Status(HomeArg { home }) => status(&SignerHome::new(home), context),
     }
 }
 
-/// The public key of a development account or a key file, which needs no password. `option` precedes it in errors.
-///
-/// # Errors
-/// As [`find`].
-pub(crate) fn find_public(text: &str, option: &str, context: &Context) -> Result<PublicKey, CliError> {
-    match account_index(text) {
-        Some(index) => Ok(development_account(index, option, context)?.public()),
-        None => Ok(keys::inspect(Path::new(text), access()?)?.0),
-    }
-}
-
-/// The account of an address, or of a development account or key file; `option` is what stands before it on the command
-/// line.
-pub(crate) fn find_account(text: &str, option: &str, context: &Context) -> Result<Account, CliError> {
-    match text.parse() {
-        Ok(account) => Ok(account),
-        Err(_) if account_index(text).is_some() || Path::new(text).exists() => {
-            find_public(text, option, context).map(Account)
+fn start(Start { home, listen, allow, password_file }: Start) -> Result<(), CliError> {
+    match (listen.iter().any(|address| matches!(address, Listen::Tls(_))), allow.is_empty()) {
+        (true, true) => {
+            return Err(CliError::Usage(
+                "a TCP address needs --allow with the id of the validator's node".into(),
+            ));
         }
-        Err(error) if text.starts_with("witan1") => Err(CliError::Usage(format!("{error}"))),
-        Err(_) => Err(CliError::Usage(format!(
-            "{option}{text:?} is neither an address (witan1...), a development account's index nor a key file"
-        ))),
+        (false, false) => {
+            return Err(CliError::Usage(
+                "--allow needs a TCP address in --listen: file permissions protect a socket".into(),
+            ));
+        }
+        _ => {}
     }
+    let mut options = Options::default();
+    (options.listen, options.allowed) = (listen, allow);
+    Ok(signer::run(&SignerHome::new(home.home), &options, &PasswordSource::choose(password_file.as_deref()))?)
 }
 
-fn account_index(text: &str) -> Option<usize> {
-    text.parse().ok().filter(|_| !Path::new(text).exists())
-}
-
-fn access() -> Result<Access, CliError> {
-    Access::from_environment().map_err(CliError::failed)
-}
-
-pub(super) fn development_account(
-    index: usize,
-    option: &str,
-    context: &Context,
-) -> Result<SecretKey, CliError> {
-    let network = context.network().map_err(|error| {
-        CliError::failed(format!(
-            "{error}; {option}{index} refers to a development account of a local network: without one, pass a key file"
-        ))
-    })?;
-    let accounts = &network.description().accounts;
-    let account = accounts.get(index).ok_or_else(|| {
-        let count = accounts.len();
-        CliError::Usage(format!(
-            "{option}{index}: the network has {count} development accounts, numbered from 0"
-        ))
-    })?;
-    let seed: Hash = account.secret.parse().map_err(|_| {
-        CliError::failed(format!(
-            "the secret of account {index} in testnet.json is not 32 bytes of 0x-prefixed hex"
-        ))
-    })?;
-    Ok(SecretKey::from_seed(seed.0))
+fn status(home: &SignerHome, context: &Context) -> Result<(), CliError> {
+    let report = signer::status(home)?;
+    let access = Access::from_environment().map_err(CliError::failed)?;
+    let id = Hash(keys::inspect(&home.identity_path(), access)?.0.0).to_string();
+    let keys: Vec<String> = report.view.keys.iter().map(|key| Hash(key.0).to_string()).collect();
+    let epochs =
+        report.view.epochs.iter().map(|(key, group, epoch)| (Hash(key.0).to_string(), group.0, epoch.0));
+    let document = json!({
+        "id": id,
+        "chain": report.chain.to_string(),
+        "keys": keys,
+        "epochs": epochs.clone().map(|(key, group, epoch)| json!({"key": key, "group": group, "epoch": epoch})).collect::<Vec<_>>(),
+        "clients": report.clients,
+        "signed": report.signed,
+        "refused": report.refused,
+    });
+    context.output.result(&document, || {
+        let clients = report.clients.iter().map(|it| it.escape_debug().to_string()).collect::<Vec<_>>();
+        let mut text = format!(
+            "Signer {id}\n  chain    {}\n  keys     {}\n  clients  {}\n  signed   {} statements since its start, and refused {}\n",
+            report.chain,
+            keys.join("\n           "),
+            if clients.is_empty() { "none".into() } else { clients.join("\n           ") },
+            report.signed,
+            report.refused
+        );
+        if !report.view.epochs.is_empty() {
+            let mut table = Table::new(["GROUP", "LATEST EPOCH", "KEY"]);
+            epochs.for_each(|(key, group, epoch)| table.row([group.to_string(), epoch.to_string(), key]));
+            text += &format!("\n{table}");
+        }
+        text
+    });
+    Ok(())
 }

@@ -2,11 +2,11 @@
 
 mod predict;
 
-use crate::commands::scenario;
-use crate::commands::testnet::{group_engine, group_nodes};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Shade;
+use crate::support::arguments::{group_engine, group_nodes};
+use crate::support::scenario;
 use serde::Serialize;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};

@@ -3,12 +3,12 @@
 mod create;
 mod network;
 
-use super::genesis;
-use super::maintenance::{HomeArg, with_progress};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
 use crate::owner;
+use crate::support::genesis;
+use crate::support::maintenance::{HomeArg, with_progress};
 use std::path::PathBuf;
 use witan_node::maintenance::{SnapshotReport, open_snapshot, restore_snapshot_from, verify_snapshot};
 

@@ -1,8 +1,9 @@
 //! `witan start`: runs a node until SIGTERM or Ctrl-C.
 
-use crate::commands::genesis;
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::arguments::setting;
+use crate::support::genesis;
 use std::path::{Path, PathBuf};
 use witan_node::config::Overrides;
 use witan_node::home::Home;
@@ -44,11 +45,6 @@ pub(crate) struct Args {
     settings: Vec<(String, String)>,
 }
 
-pub(super) fn setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as rpc.max_batch=50")?;
-    Ok((key.to_owned(), value.to_owned()))
-}
-
 impl Args {
     fn overrides(&self) -> Overrides {
         let mut overrides = Overrides::default();
@@ -72,7 +68,7 @@ impl Args {
     }
 
     /// Returns a warning for each `--set` that another flag overrides.
-    pub(super) fn overridden_settings(&self) -> Vec<String> {
+    pub(crate) fn overridden_settings(&self) -> Vec<String> {
         let warning = |(index, (key, _)): (usize, &(String, String))| {
             let flag =
                 self.setting_flags().into_iter().find(|(_, sets, value)| sets == key && value.is_some());

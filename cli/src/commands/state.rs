@@ -3,19 +3,21 @@
 mod history;
 mod scan;
 
-use crate::commands::contact::Contact;
-use crate::commands::document::write_document;
-use crate::commands::epoch_proofs::EpochProofs;
-use crate::commands::follow;
-use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::signer::find_account;
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::files::write_document;
 use crate::output::Table;
+use crate::support::arguments::parse_at;
+use crate::support::clock::unix_ms;
+use crate::support::contact::Contact;
+use crate::support::epoch_proofs::EpochProofs;
+use crate::support::remote::{failed, with_encoding, write_readable};
+use crate::support::signing::find_account;
+use crate::support::views::{place, warn_if_out_of_touch};
+use crate::support::{follow, text};
 use std::path::{Path, PathBuf};
 use witan_proofs::epochs_of;
-use witan_rpc::{At, ReadPoint, ScanItem, SlotView, StateValue};
+use witan_rpc::{At, ScanItem, SlotView, StateValue};
 use witan_types::Height;
 
 const EXAMPLE: &str = "\
@@ -123,10 +125,6 @@ enum What {
     },
 }
 
-pub(super) fn parse_at(text: &str) -> Result<At, String> {
-    text.parse().map_err(|why| format!("{text:?}: {why}"))
-}
-
 /// Reads and prints.
 ///
 /// # Errors
@@ -191,19 +189,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
 }
 
-pub(super) fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
-    if is_out_of_touch {
-        context.output.warn(
-            "the node is out of touch with a quorum, so this result may be stale, or lost in a recovery. \
-             Read from another node with --rpc.",
-        );
-    }
-}
-
-pub(super) fn place(at: &ReadPoint) -> String {
-    format!("after block {} of group {}", at.height, at.group)
-}
-
 /// The value on stdout, and what is to be known of it on stderr: so that a script gets the value alone.
 fn show(
     mut value: StateValue,
@@ -221,7 +206,7 @@ fn show(
     if !context.output.is_json() {
         let proof = if value.proof.is_some() { ", with a proof" } else { "" };
         let what = if shown.is_some() { format!("version {}", value.version) } else { "absent".into() };
-        let left = |at_ms: u64| at_ms.saturating_sub(witan_testnet::unix_ms()).div_ceil(1_000);
+        let left = |at_ms: u64| at_ms.saturating_sub(unix_ms()).div_ceil(1_000);
         let expiry =
             value.expires_at_ms.map_or(String::new(), |at_ms| format!(", expires in {} s", left(at_ms)));
         context.output.note(&format!("{what}{expiry}, {}{proof}", place(&value.at)));

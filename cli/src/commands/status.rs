@@ -1,9 +1,9 @@
 //! `witan status` and `witan peers`: one node's own view.
 
-use crate::commands::remote::{connect, failed};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Table, lines};
+use crate::support::remote::{connect, failed};
 use witan_rpc::{Direction, GroupStatus, Health, NodeStatus, PeerView, Standing};
 
 /// Show a node's readiness, and its progress in each group.

@@ -2,7 +2,7 @@
 
 mod access;
 mod check;
-pub(super) mod dev;
+pub(crate) mod dev;
 mod fault;
 mod fork;
 mod live;
@@ -16,11 +16,9 @@ mod temporary;
 mod up;
 mod watch;
 
-pub(super) use up::{group_engine, group_nodes, interrupted, with_bad_lines};
-
-use crate::commands::{governance, validator};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::{governance, validators};
 use std::time::Duration;
 use witan_testnet::faults::stage;
 use witan_testnet::local::{Network, command, shell_quoted};
@@ -228,7 +226,7 @@ async fn add(
     }
     if votes {
         // A network that cannot approve the node must not be left with its files.
-        let nodes = super::nodes::Nodes::of_local(network.clone(), context)?;
+        let nodes = crate::support::nodes::Nodes::of_local(network.clone(), context)?;
         governance::upgrade(
             &nodes,
             witan_types::action::ACTIONS_PROTOCOL,
@@ -245,9 +243,9 @@ async fn add(
     network.start(&name)?;
     network.wait_answering(std::slice::from_ref(&name), ANSWER_TIMEOUT).await?;
     if votes {
-        let identity = validator::local::candidate(&mut network, &name, false).await?;
-        let nodes = super::nodes::Nodes::of_local(network.clone(), context)?;
-        let action = validator::addition(&nodes.best(context).await?.view, identity, None);
+        let identity = validators::candidate(&mut network, &name, false).await?;
+        let nodes = crate::support::nodes::Nodes::of_local(network.clone(), context)?;
+        let action = validators::addition(&nodes.best(context).await?.view, identity, None);
         governance::enact(&nodes, action, &governance::Options::default(), context).await?;
         network.refresh()?;
     }

@@ -1,11 +1,11 @@
 //! `witan token`: adds, lists and revokes a node's named RPC tokens.
 
-use crate::commands::config::require_home;
-use crate::commands::maintenance::HomeArg;
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table};
+use crate::support::config::require_home;
+use crate::support::maintenance::HomeArg;
+use crate::support::text;
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeSet;

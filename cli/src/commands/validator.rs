@@ -1,18 +1,22 @@
 //! `witan validator`: lists and changes the validators of a running network.
 
 mod list;
-pub(super) mod local;
+mod local;
 mod rejoin;
 
-use crate::commands::governance::{self, Options};
-use crate::commands::nodes::Nodes;
-use crate::commands::verify;
 use crate::context::Context;
 use crate::error::CliError;
-use std::path::PathBuf;
-use witan_rpc::{MembershipView, ValidatorEntry, ValidatorState};
+use crate::support::document;
+use crate::support::document::file::{read, refuse};
+use crate::support::governance::{self, Options};
+use crate::support::nodes::Nodes;
+use crate::support::remote::failed;
+use crate::support::validators::{addition, candidate, find};
+use std::path::{Path, PathBuf};
+use witan_light::Verifier;
+use witan_rpc::{Client, MembershipView, ValidatorEntry};
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, GroupId, Hash, NodeId, PublicKey};
+use witan_types::{Action, Hash, NodeId, PublicKey};
 
 const EXAMPLE: &str = "\
 Example:
@@ -130,7 +134,7 @@ impl Keys {
                 Ok(GenesisValidator { name: name.to_owned(), key: PublicKey(key.0), node: NodeId(node) })
             }
             (None, None, Some(mut network)) if network.node(name).is_ok() => {
-                local::candidate(&mut network, name, options.dry_run).await
+                candidate(&mut network, name, options.dry_run).await
             }
             _ => Err(CliError::Usage(
                 "pass the new validator's public keys with --key and --node: `witan keys list` prints them"
@@ -138,33 +142,6 @@ impl Keys {
             )),
         }
     }
-}
-
-/// Finds a validator that is not leaving.
-///
-/// # Errors
-/// If there is none with that name.
-pub(super) fn find<'a>(view: &'a MembershipView, name: &str) -> Result<&'a ValidatorEntry, CliError> {
-    let staying = || view.validators.iter().filter(|entry| entry.state != ValidatorState::Leaving);
-    staying().find(|entry| entry.validator.name == name).ok_or_else(|| {
-        let names: Vec<&str> = staying().map(|entry| entry.validator.name.as_str()).collect();
-        CliError::failed(format!("there is no validator {name:?}: the validators are {}", names.join(", ")))
-    })
-}
-
-/// The action that adds a validator to some shards, or to all.
-pub(super) fn addition(
-    view: &MembershipView,
-    validator: GenesisValidator,
-    shards: Option<Vec<u32>>,
-) -> Action {
-    let all = || view.groups.iter().map(|entry| entry.group.0).collect();
-    let mut shards: Vec<GroupId> =
-        shards.unwrap_or_else(all).into_iter().filter(|id| *id != 0).map(GroupId).collect();
-    // Operators who list the same shards must approve the same bytes.
-    shards.sort_unstable();
-    shards.dedup();
-    Action::AddValidator { validator, shards }
 }
 
 /// Runs a command of `witan validator`.
@@ -183,7 +160,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let node = nodes.best(context).await?;
             let entry = find(&node.view, &name)?;
             let evidence = match evidence {
-                Some(file) => verify::evidence_against(&file, &entry.validator, &node.client).await?,
+                Some(file) => evidence_against(&file, &entry.validator, &node.client).await?,
                 None => Hash::default(),
             };
             retire(&nodes, entry, Action::RemoveValidator { place: entry.place, evidence }, &options, context)
@@ -233,4 +210,25 @@ async fn retire(
     local::keep_as_follower(nodes, leaver, &action, options, context).await?;
     governance::enact(nodes, action, options, context).await?.print(context);
     Ok(())
+}
+
+/// Verifies a file of evidence against a node's genesis, and returns the hash of an item that convicts `validator`.
+///
+/// # Errors
+/// If the evidence is invalid, or none of it is against that validator.
+async fn evidence_against(
+    file: &Path,
+    validator: &GenesisValidator,
+    client: &Client,
+) -> Result<Hash, CliError> {
+    let text = read(file)?;
+    let genesis = client.genesis().await.map_err(failed)?.genesis;
+    let mut verifier = Verifier::new(&genesis).map_err(|error| refuse(file, &error))?;
+    let items = document::read_with_epochs(text.text(), &mut verifier)
+        .and_then(|document| document::evidence::items(&document, &verifier))
+        .map_err(|error| refuse(file, &error))?;
+    let against = items.iter().filter(|item| item.key.0 == validator.key.0);
+    against.map(document::evidence::hash).min().ok_or_else(|| {
+        CliError::failed(format!("{} has no evidence against the key of {}", file.display(), validator.name))
+    })
 }

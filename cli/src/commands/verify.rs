@@ -1,22 +1,16 @@
 //! `witan verify`: checks what nodes say offline, by a genesis file or a checkpoint alone.
 
-mod document;
-
-use crate::commands::genesis;
-use crate::commands::maintenance::with_progress;
-use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::document::file::{read, refuse};
+use crate::support::maintenance::{describe_export, with_progress};
+use crate::support::{document, genesis};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_export::Coverage;
-use witan_input::text::{escape, excerpt};
-use witan_input::{Document, MAX_PROBLEMS};
+use witan_input::text::escape;
 use witan_light::Verifier;
-use witan_rpc::Client;
-use witan_testnet::local::LocalError;
-use witan_types::genesis::GenesisValidator;
-use witan_types::{EngineKind, Genesis, GroupId, Hash};
+use witan_types::{EngineKind, Genesis, GroupId};
 
 const EXAMPLE: &str = "\
 Example:
@@ -35,9 +29,6 @@ is contacted. FILE may also be the folder that `witan export` wrote, whose every
 Verification from genesis assumes that no epoch has ever had a quorum of its keys compromised. Verification from a
 checkpoint assumes that the checkpoint is authentic, and the same about every epoch that it does not exclude. It excludes
 the root group's earlier epochs, and the shards' epochs in its retiredEpochs. Output with --prove lacks that list.";
-
-/// The size limit of a document: its epoch links in hex, and as much again for the largest block and other fields.
-const MAX_DOCUMENT_BYTES: u64 = 4 * witan_ledger::portable::MAX_DOCUMENT_LINK_BYTES as u64;
 
 /// Verify a proof, block, seal, epoch, evidence or export offline.
 #[derive(clap::Args, Debug)]
@@ -137,7 +128,7 @@ fn verify_export(folder: &Path, args: &Args, context: &Context) -> Result<(), Cl
     let caveats: String = manifest.groups.iter().filter_map(|it| caveat(it.group, it.engine)).collect();
     let statement = format!(
         "The export's {} match their seals. It has the whole state and {history}.{caveats}",
-        super::export::contents(&manifest)
+        describe_export(&manifest)
     );
     let document = json!({
         "verified": true,
@@ -160,29 +151,8 @@ fn gaps(coverage: &[Coverage]) -> Option<String> {
 }
 
 fn trusted_genesis(args: &Args, context: &Context) -> Result<Genesis, CliError> {
-    let path = args.genesis.clone().map_or_else(|| local_genesis(context), Ok)?;
+    let path = args.genesis.clone().map_or_else(|| genesis::local(context), Ok)?;
     Ok(genesis::read(&path, context.output)?.genesis)
-}
-
-/// Verifies a file of evidence against a node's genesis, and returns the hash of an item that convicts `validator`.
-///
-/// # Errors
-/// If the evidence is invalid, or none of it is against that validator.
-pub(super) async fn evidence_against(
-    file: &Path,
-    validator: &GenesisValidator,
-    client: &Client,
-) -> Result<Hash, CliError> {
-    let text = read(file)?;
-    let genesis = client.genesis().await.map_err(failed)?.genesis;
-    let mut verifier = Verifier::new(&genesis).map_err(|error| refuse(file, &error))?;
-    let items = document::read_with_epochs(text.text(), &mut verifier)
-        .and_then(|document| document::evidence::items(&document, &verifier))
-        .map_err(|error| refuse(file, &error))?;
-    let against = items.iter().filter(|item| item.key.0 == validator.key.0);
-    against.map(document::evidence::hash).min().ok_or_else(|| {
-        CliError::failed(format!("{} has no evidence against the key of {}", file.display(), validator.name))
-    })
 }
 
 /// A verifier that knows what the user trusts.
@@ -194,24 +164,6 @@ fn start(args: &Args, context: &Context) -> Result<Verifier, CliError> {
     Verifier::new(&trusted_genesis(args, context)?).map_err(|error| refuse(&args.file, &error))
 }
 
-/// The genesis file of the local network, which counts unless another one is named.
-pub(super) fn local_genesis(context: &Context) -> Result<PathBuf, CliError> {
-    match context.network() {
-        Err(CliError::Local(LocalError::Missing { name, dir })) => Err(CliError::Usage(format!(
-            "no genesis to verify against: there is no local network {name:?} in {}; \
-             pass the network's genesis with --genesis FILE",
-            dir.display()
-        ))),
-        network => Ok(network?.genesis_path()),
-    }
-}
-
-fn refuse(file: &Path, why: &dyn std::fmt::Display) -> CliError {
-    // The reason may quote the document. A list of problems has a heading.
-    let why: Vec<String> = why.to_string().lines().take(MAX_PROBLEMS + 1).map(excerpt).collect();
-    CliError::failed(format!("not verified: {}: {}", file.display(), why.join("\n")))
-}
-
 /// What a proof rests on beside signatures, where that is more than their quorum.
 fn caveat(group: GroupId, engine: EngineKind) -> Option<String> {
     let signer = if engine.has_views() { " One member's signature seals its blocks." } else { "" };
@@ -221,10 +173,6 @@ fn caveat(group: GroupId, engine: EngineKind) -> Option<String> {
             engine.label()
         )
     })
-}
-
-fn read(file: &Path) -> Result<Document, CliError> {
-    Document::read_or_stdin(file, MAX_DOCUMENT_BYTES).map_err(|error| refuse(file, &error.details()))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 use super::facts::{self, Facts};
 use super::{openrpc, parser};
-use crate::commands::Cli;
+use crate::command_line::Cli;
 use clap::{Arg, ArgAction, ArgGroup, Command};
 use serde_json::{Value, json};
 use witan_rpc::openrpc::{admin_document, document};

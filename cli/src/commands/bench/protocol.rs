@@ -1,10 +1,10 @@
 //! Raises a benchmark's network, which starts at protocol version 1, to the newest version of its nodes.
 
 use super::READY_WITHIN;
-use crate::commands::governance;
-use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::governance;
+use crate::support::nodes::Nodes;
 use std::time::{Duration, Instant};
 use witan_rpc::Client;
 use witan_testnet::local::Network;

@@ -1,12 +1,12 @@
 //! `witan chain signers` and `witan chain followers`: who may use a network.
 
-use crate::commands::governance::{self, Options};
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::failed;
-use crate::commands::signer::find_account;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::governance::{self, Options};
+use crate::support::nodes::Nodes;
+use crate::support::remote::failed;
+use crate::support::signing::find_account;
 use witan_rpc::SignerPage;
 use witan_types::action::MAX_ACTION_ACCOUNTS;
 use witan_types::{Account, Action, Hash, NodeId};

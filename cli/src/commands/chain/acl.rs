@@ -1,15 +1,16 @@
 //! `witan chain acl`: write permissions by key prefix.
 
-use crate::commands::governance::{self, Options};
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::{failed, with_encoding, write_readable};
-use crate::commands::signer::find_account;
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::governance::{self, Options};
+use crate::support::nodes::Nodes;
+use crate::support::remote::{failed, with_encoding, write_readable};
+use crate::support::signing::find_account;
+use crate::support::text;
+use crate::support::views::rules_of;
 use witan_ledger::configuration::{WriteRule, WriteRules};
-use witan_rpc::{WriteRuleList, WriteRuleView};
+use witan_rpc::WriteRuleList;
 use witan_types::Action;
 
 pub(super) const EXAMPLE: &str = "\
@@ -97,14 +98,6 @@ pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
         )));
     }
     governance::run(&options, context, |_| Ok(action)).await
-}
-
-pub(in crate::commands) fn rules_of(listed: &WriteRuleList) -> WriteRules {
-    let rule = |view: &WriteRuleView| WriteRule {
-        prefix: view.prefix.to_vec(),
-        writers: view.writers.iter().map(|writer| writer.0).collect(),
-    };
-    WriteRules(listed.items.iter().map(rule).collect())
 }
 
 fn is_wider(wide: &[u8], narrow: &[u8]) -> bool {

@@ -1,10 +1,10 @@
 //! The commands of `witan chain` that operators approve.
 
 use super::{access, acl, recover, repair, spares};
-use crate::commands::governance::{self, Options};
-use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::governance::{self, Options};
+use crate::support::validators;
 use std::collections::BTreeSet;
 use witan_rpc::MembershipView;
 use witan_types::action::LEASES_PROTOCOL;
@@ -73,7 +73,7 @@ pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result
         }
         What::SetMembers { members, options } => {
             let action = |view: &MembershipView| {
-                let places = members.iter().map(|name| Ok(validator::find(view, name)?.place));
+                let places = members.iter().map(|name| Ok(validators::find(view, name)?.place));
                 let places = places.collect::<Result<BTreeSet<_>, CliError>>()?;
                 Ok(Action::SetMembers { group, places: places.into_iter().collect() })
             };

@@ -1,7 +1,7 @@
 //! The configuration, for people.
 
-use crate::commands::governance::describe_action;
 use crate::output::{Table, lines};
+use crate::support::governance::describe_action;
 use serde_json::Value;
 use witan_rpc::{ApprovalView, ConfigurationView, ValidatorEntry};
 use witan_types::genesis::Parameters;

@@ -1,8 +1,8 @@
 //! `witan chain evidence`: who was caught signing what no honest validator signs.
 
-use crate::commands::remote::failed;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::remote::failed;
 use witan_rpc::{Client, EvidencePage};
 
 /// Pieces on a page.

@@ -5,11 +5,11 @@ mod base;
 mod certificate;
 mod survey;
 
-use crate::commands::governance::{self, Goal, Options, Plan, Report, Status, Waiting};
-use crate::commands::identity::Identity;
-use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::governance::{self, Goal, Options, Plan, Report, Status, Waiting};
+use crate::support::identity::Identity;
+use crate::support::nodes::Nodes;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -256,7 +256,7 @@ impl Session<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::Cli;
+    use crate::command_line::Cli;
     use crate::context::tests::network;
     use std::ffi::OsString;
     use witan_testnet::local::Spec;

@@ -2,12 +2,12 @@
 
 mod in_doubt;
 
-use crate::commands::governance::{self, Options, Report, Status, Waiting};
-use crate::commands::nodes::{Node, Nodes};
-use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::lines;
+use crate::support::governance::{self, Options, Report, Status, Waiting};
+use crate::support::nodes::{Node, Nodes};
+use crate::support::remote::failed;
 use in_doubt::{Fate, InDoubt, Side};
 use serde::Serialize;
 use std::collections::BTreeSet;

@@ -1,11 +1,11 @@
 //! `witan chain spares`: the validators that a primary-backup shard may recruit.
 
-use crate::commands::governance::{self, Options};
-use crate::commands::nodes::Nodes;
-use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::lines;
+use crate::support::governance::{self, Options};
+use crate::support::nodes::Nodes;
+use crate::support::validators;
 use serde_json::json;
 use std::collections::BTreeSet;
 use witan_rpc::MembershipView;
@@ -38,7 +38,7 @@ pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result
         return show(group, context).await;
     }
     let action = |view: &MembershipView| {
-        let places = args.only.iter().map(|name| Ok(validator::find(view, name)?.place));
+        let places = args.only.iter().map(|name| Ok(validators::find(view, name)?.place));
         let places = places.collect::<Result<BTreeSet<_>, CliError>>()?;
         Ok(Action::SetSpares { group, limited: !args.any, places: places.into_iter().collect() })
     };

@@ -1,9 +1,9 @@
 //! `witan config check`: reports what would stop the next start.
 
-use crate::commands::maintenance::HomeArg;
-use crate::commands::start::setting;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::arguments::setting;
+use crate::support::maintenance::HomeArg;
 use serde_json::json;
 use std::path::PathBuf;
 use witan_node::config::Overrides;

@@ -1,10 +1,10 @@
 //! `witan contract events`: follows a contract's events.
 
 use super::values::{self, Type};
-use crate::commands::contact::Contact;
-use crate::commands::{follow, text};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::contact::Contact;
+use crate::support::{contracts, follow, text};
 use std::num::NonZeroU64;
 use witan_rpc::parameter::IdText;
 use witan_rpc::subscriptions::SubscribeEvents;
@@ -38,7 +38,7 @@ pub(super) struct Args {
 pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     let contact = Contact::find(context)?;
     // A wrong address would otherwise wait forever.
-    super::show::find(&contact, args.address, At::Latest).await?;
+    contracts::find(&contact, args.address, At::Latest).await?;
     let (mut first_blocks, mut advice) = (Vec::new(), None);
     if args.all {
         let status = contact.ask(async |node| node.status().await).await?;

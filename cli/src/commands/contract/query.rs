@@ -1,13 +1,14 @@
 //! `witan contract query`: runs a read-only method on a node that hosts the contract.
 
 use super::values::{self, Input, Type};
-use crate::commands::contact::Contact;
-use crate::commands::outcome::{advise_on_failed_call, describe_failed_call};
-use crate::commands::signer::find_account;
-use crate::commands::state::{parse_at, place, warn_if_out_of_touch};
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::arguments::parse_at;
+use crate::support::contact::Contact;
+use crate::support::outcome::{advise_on_failed_call, describe_failed_call};
+use crate::support::signing::find_account;
+use crate::support::text;
+use crate::support::views::{place, warn_if_out_of_touch};
 use witan_rpc::At;
 use witan_types::Account;
 

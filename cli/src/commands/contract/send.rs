@@ -2,11 +2,11 @@
 
 use super::module;
 use super::values::{self, Input, Type};
-use crate::commands::signer::find_account;
-use crate::commands::tx::Options;
-use crate::commands::tx::draft::Draft;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::signing::find_account;
+use crate::support::transaction::Options;
+use crate::support::transaction::draft::Draft;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use witan_rpc::TransactionResult;

@@ -1,15 +1,16 @@
 //! `witan contract show`: a contract's descriptor, balance and methods.
 
 use super::module;
-use crate::commands::contact::Contact;
-use crate::commands::state::{parse_at, place, warn_if_out_of_touch};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::arguments::parse_at;
+use crate::support::contact::Contact;
+use crate::support::contracts::{find, read_code};
+use crate::support::views::{place, warn_if_out_of_touch};
 use serde_json::json;
 use witan_ledger::contracts::Program;
-use witan_rpc::{At, ClientError, ContractView, RpcError, ValueView};
-use witan_types::contract::code_keys;
-use witan_types::{Account, sha256};
+use witan_rpc::{At, ContractView};
+use witan_types::Account;
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
@@ -46,37 +47,6 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     Ok(())
 }
 
-pub(in crate::commands) async fn find(
-    contact: &Contact,
-    address: Account,
-    at: At,
-) -> Result<ContractView, CliError> {
-    contact.answer(async |node| node.contract(address, at).await).await.map_err(|error| match error {
-        ClientError::Rpc(RpcError::NotFound { .. }) => CliError::failed(format!(
-            "{error}; use the address that `witan contract deploy` printed on this network"
-        )),
-        error => contact.failed(error),
-    })
-}
-
 async fn load(contact: &Contact, view: &ContractView, at: At) -> Result<Program, CliError> {
     Program::compile(&read_code(contact, view, at).await?).map_err(CliError::failed)
-}
-
-pub(in crate::commands) async fn read_code(
-    contact: &Contact,
-    view: &ContractView,
-    at: At,
-) -> Result<Vec<u8>, CliError> {
-    let mut code = Vec::new();
-    for key in code_keys(&view.contract) {
-        let part = contact.ask(async |node| node.state(&key.0, at, false).await).await?;
-        if let Some(ValueView::Bytes(bytes)) = part.value {
-            code.extend_from_slice(&bytes);
-        }
-    }
-    if sha256(&[&code]) != view.code_hash {
-        return Err(CliError::failed("the code differs from its hash, as during an upgrade; try again"));
-    }
-    Ok(code)
 }

@@ -1,9 +1,9 @@
 //! The input and output of methods on the command line: text, hex, or typed values in borsh.
 
-use crate::commands::signer::find_account;
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::signing::find_account;
+use crate::support::text;
 use clap::ValueEnum as _;
 use serde_json::Value;
 use witan_rpc::encoding::write_hex;

@@ -1,8 +1,9 @@
 //! Checks of the clock, the disk, the process limits, the CPU and this binary.
 
 use super::{Finding, Verdict};
-use crate::commands::maintenance::size;
 use crate::profile;
+use crate::support::clock::unix_ms;
+use crate::support::maintenance::size;
 use nix::sys::resource::{Resource, getrlimit};
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -26,7 +27,7 @@ pub(super) fn clock(genesis: Option<&Genesis>, health: Option<&Health>) -> Findi
             (Verdict::Failed, "differs from the other validators': synchronize it with NTP".into())
         }
         (_, Some(skew)) => (Verdict::Warning, skew.text.clone()),
-        _ if genesis.is_some_and(|genesis| genesis.time_ms > witan_testnet::unix_ms()) => {
+        _ if genesis.is_some_and(|genesis| genesis.time_ms > unix_ms()) => {
             (Verdict::Warning, "earlier than the time of genesis".into())
         }
         (Some(health), None) if health.ready => (Verdict::Ok, "agrees with the validators".into()),

@@ -1,9 +1,9 @@
 //! The sources of an export: a node's home, or a snapshot file.
 
-use crate::commands::maintenance::fetch::{self, Fetched};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::maintenance::fetch::{self, Fetched};
 use std::fs::File;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -96,7 +96,7 @@ pub(super) fn local_home(context: &Context) -> Result<PathBuf, CliError> {
         return named.map(|node| node.home.clone()).ok_or_else(needs_home);
     }
     // A removed validator may still run, with ledgers that end at its removal.
-    let reports = crate::commands::block_on(async { Ok(network.status().await) })?;
+    let reports = crate::support::runtime::block_on(async { Ok(network.status().await) })?;
     let ranks =
         reports.into_iter().map(|report| report.status.map(|status| (status.groups.len(), status.ready)));
     let best = nodes.iter().zip(ranks).rev().max_by_key(|(_, rank)| *rank);

@@ -4,7 +4,7 @@
 use super::groups::{Group, Groups, Step};
 use super::journal::{Basis, Journal, Note, Progress, Sent};
 use super::records::{Line, Record, Rejection};
-use crate::commands::text;
+use crate::support::text;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;

@@ -1,10 +1,11 @@
 //! The import's connection to a network, with failover between its nodes.
 
 use super::pipeline::{Answer, Fate, Network};
-use crate::commands::chain::acl;
-use crate::commands::remote::{failed, first_block};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::clock::unix_ms;
+use crate::support::remote::{failed, first_block};
+use crate::support::views::rules_of;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -114,11 +115,11 @@ impl Network for Pool {
     }
 
     async fn write_rules(&mut self) -> WriteRules {
-        self.client().write_rules().await.map(|listed| acl::rules_of(&listed)).unwrap_or_default()
+        self.client().write_rules().await.map(|listed| rules_of(&listed)).unwrap_or_default()
     }
 
     fn now_ms(&self) -> u64 {
-        witan_testnet::unix_ms()
+        unix_ms()
     }
 
     async fn pause(&mut self, time: Duration) {

@@ -1,9 +1,9 @@
 //! `witan keys import` and `export`: Ed25519 keys as a hex seed, or in the PKCS #8 format of OpenSSL (RFC 8410).
 
-use super::{KeyReport, Protection};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::files;
+use crate::support::keys::{KeyReport, Protection};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::spki::der::pem::LineEnding;
 use ed25519_dalek::pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _, KeypairBytes};

@@ -1,12 +1,13 @@
 //! `witan shard auto`: an account that rebalances alone, within limits that the root group enforces.
 
 use super::rebalance::{self, Measure};
-use crate::commands::governance::{self, Options, approvals};
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::failed;
-use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::clock::unix_ms;
+use crate::support::governance::{self, Options, approvals};
+use crate::support::nodes::Nodes;
+use crate::support::remote::failed;
+use crate::support::{signing, text};
 use serde_json::json;
 use std::time::Duration;
 use witan_ledger::moves::planner::heaviest;
@@ -58,11 +59,11 @@ pub(super) enum What {
 pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
     let (account, max_slots, every, options) = match what {
         What::Allow { account, max_slots, every, options } => {
-            (signer::find_public(&account, "ACCOUNT", context)?, max_slots, every, options)
+            (signing::find_public(&account, "ACCOUNT", context)?, max_slots, every, options)
         }
         What::Revoke(options) => (PublicKey([0; 32]), 0, Duration::ZERO, options),
         What::Run { from, by, once } => {
-            return serve(&signer::find(&from, context)?, by, once, context).await;
+            return serve(&signing::find(&from, context)?, by, once, context).await;
         }
     };
     let interval_seconds = u32::try_from(every.as_secs()).unwrap_or(u32::MAX);
@@ -102,7 +103,7 @@ async fn round(key: &SecretKey, by: Measure, context: &Context) -> Result<Vec<Sl
             "{account} may not move slots: operators must approve `{allow}`"
         )));
     };
-    if next_at_ms > witan_testnet::unix_ms() || moves.items.iter().any(|item| !item.stage.is_final()) {
+    if next_at_ms > unix_ms() || moves.items.iter().any(|item| !item.stage.is_final()) {
         return Ok(Vec::new());
     }
     let planned = rebalance::plan(&nodes, &node, by, None).await?;

@@ -1,11 +1,11 @@
 //! `witan shard add` and `drain`.
 
 use super::moves::{self, Layout};
-use crate::commands::governance::{Options, Report, Status};
-use crate::commands::nodes::{Node, Nodes};
-use crate::commands::validator;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::governance::{Options, Report, Status};
+use crate::support::nodes::{Node, Nodes};
+use crate::support::validators;
 use std::collections::BTreeSet;
 use witan_ledger::SLOTS;
 use witan_ledger::moves::planner::rebalance;
@@ -32,7 +32,7 @@ pub(super) async fn add(
         }
         names => names
             .iter()
-            .map(|name| Ok(validator::find(view, name)?.place))
+            .map(|name| Ok(validators::find(view, name)?.place))
             .collect::<Result<_, CliError>>()?,
     };
     let group = layout.moves.next_group;

@@ -1,17 +1,18 @@
 //! Starting, following and cancelling slot moves.
 
 use super::describe_slots;
-use crate::commands::governance::{self, Options, Report, Status};
-use crate::commands::nodes::{Node, Nodes};
-use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{self, Table};
+use crate::support::clock::unix_ms;
+use crate::support::governance::{self, Options, Report, Status};
+use crate::support::nodes::{Node, Nodes};
+use crate::support::remote::failed;
+use crate::support::views::slot_map;
 use futures::future::join_all;
 use std::time::{Duration, Instant};
 use witan_ledger::{SLOTS, SlotMap};
 use witan_rpc::{MoveList, MoveState, MoveView, ShardChange, ShardState};
-use witan_testnet::{slot_map, unix_ms};
 use witan_types::{Action, GroupId, SlotAssignment};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,12 +1,12 @@
 //! `witan shard rebalance`: measures the slots, plans moves, and shows the expected balance.
 
 use super::moves;
-use crate::commands::governance::{Options, Report};
-use crate::commands::nodes::{Node, Nodes};
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::governance::{Options, Report};
+use crate::support::nodes::{Node, Nodes};
+use crate::support::text;
 use serde::Serialize;
 use witan_ledger::SLOTS;
 use witan_ledger::moves::planner::{Rebalance, rebalance};

@@ -1,8 +1,8 @@
 //! `witan snapshot create`: stores a node's snapshot in a file, a pipe or stdout.
 
-use crate::commands::maintenance::{fetch, size};
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::maintenance::{fetch, size};
 use serde_json::json;
 use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal as _};

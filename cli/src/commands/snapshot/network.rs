@@ -1,8 +1,8 @@
 //! `witan snapshot verify --network`: whether a file suffices to recover the whole network.
 
-use crate::commands::maintenance::with_progress;
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::maintenance::with_progress;
 use serde::Serialize;
 use std::path::Path;
 use witan_ledger::export::{CutError, Recoverable, RecoveryCheck};

@@ -1,12 +1,13 @@
 //! `witan state history`: what a key has held.
 
-use super::{place, shorten, warn_if_out_of_touch};
-use crate::commands::contact::Contact;
-use crate::commands::remote::{with_encoding, write_readable};
-use crate::commands::text;
+use super::shorten;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table};
+use crate::support::contact::Contact;
+use crate::support::remote::{with_encoding, write_readable};
+use crate::support::text;
+use crate::support::views::{place, warn_if_out_of_touch};
 use witan_rpc::HistoryPage;
 use witan_rpc::{ClientError, RpcError};
 

@@ -1,11 +1,12 @@
 //! `witan state scan`: lists the keys with a prefix, page by page.
 
-use super::{place, table_of, warn_if_out_of_touch};
-use crate::commands::contact::Contact;
-use crate::commands::remote::{with_encoding, write_readable};
-use crate::commands::text;
+use super::table_of;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::contact::Contact;
+use crate::support::remote::{with_encoding, write_readable};
+use crate::support::text;
+use crate::support::views::{place, warn_if_out_of_touch};
 use witan_rpc::server::ScanRange;
 use witan_rpc::{At, Order, ReadPoint, ScanPage};
 

@@ -4,10 +4,10 @@ mod exits;
 
 use super::access::{self, Need};
 use super::nodes::{self, Whole};
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Shade, indented, lines};
+use crate::support::text;
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_testnet::check::{self, CheckReport, Finding, Node, Options, Outcome, Subject, Verdict};

@@ -6,17 +6,17 @@ mod ask;
 mod tests;
 
 use super::access::{self, Need};
-use super::up::interrupted;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::clock::unix_ms;
+use crate::support::runtime::interrupted;
 use ask::Ask;
 use std::time::Duration;
 use witan_testnet::faults::rehearse::{self, Outcome, Verdict};
 use witan_testnet::faults::stage::{Stage, StageError, Staged};
 use witan_testnet::faults::{Fault, Span, Theory, Who};
 use witan_testnet::local::{Network, command};
-use witan_testnet::unix_ms;
 
 const EXAMPLE: &str = "\
 Example:

@@ -2,12 +2,12 @@
 
 mod batches;
 
-use crate::commands::maintenance::with_progress;
-use crate::commands::nodes::Nodes;
-use crate::commands::remote::failed;
-use crate::commands::{genesis, signer};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::maintenance::with_progress;
+use crate::support::nodes::Nodes;
+use crate::support::remote::failed;
+use crate::support::{genesis, signing};
 use batches::{Batches, Counts};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ impl Source {
     /// Copies the state into a new network, and waits until every node has it.
     pub(super) async fn load(self, network: &Network, context: &Context) -> Result<(), CliError> {
         let clients = Nodes::of_local(network.clone(), context)?.into_clients();
-        let key = signer::development_account(0, "account ", context)?;
+        let key = signing::development_account(0, "account ", context)?;
         let writer = &Writer::connect(clients, key).await.map_err(failed)?;
         let (slots, (batches, mut queue)) = (SlotMap::first(&network.genesis()?), channel(MAX_IN_FLIGHT));
         let reader = tokio::task::spawn_blocking(move || read(self.state, slots, &batches));

@@ -2,10 +2,11 @@
 
 use super::access::{self, Need};
 use super::nodes::{self, Whole};
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Shade};
+use crate::support::clock::unix_ms;
+use crate::support::text;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::fs::File;
 use std::num::NonZeroUsize;
@@ -230,7 +231,7 @@ fn machine() -> String {
 
 /// The time of day, for people, UTC.
 fn when() -> String {
-    let seconds = witan_testnet::unix_ms() / 1000;
+    let seconds = unix_ms() / 1000;
     let (day, second) = (seconds / 86_400, seconds % 86_400);
     let (year, month, day) = date(day);
     format!("{year}-{month:02}-{day:02} {:02}:{:02} UTC", second / 3600, second / 60 % 60)

@@ -1,8 +1,8 @@
 //! The nodes that a command about a whole network speaks to: those of the local network, or those that are named.
 
-use crate::commands::genesis;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::genesis;
 use std::path::{Path, PathBuf};
 use witan_rpc::redact_url;
 use witan_testnet::check::acknowledged::FILE_NAME;

@@ -1,10 +1,10 @@
 //! `witan testnet run`: plays a scenario on real processes.
 
-use super::up::interrupted;
-use crate::commands::nodes::Nodes;
-use crate::commands::{governance, scenario};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::nodes::Nodes;
+use crate::support::runtime::interrupted;
+use crate::support::{governance, scenario};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_testnet::faults::Span;

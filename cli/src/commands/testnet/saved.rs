@@ -4,6 +4,7 @@ use super::{ANSWER_TIMEOUT, up};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::clock::unix_ms;
 use serde_json::json;
 use witan_testnet::faults::stage;
 use witan_testnet::local::{LocalError, Network, command};
@@ -58,7 +59,7 @@ pub(super) fn list(delete: Option<&str>, context: &Context) -> Result<(), CliErr
     }
     let (states, mut table) = (network.saved_states()?, Table::new(["LABEL", "SAVED", "NODES"]));
     for state in &states {
-        let minutes = witan_testnet::unix_ms().saturating_sub(state.saved_at_ms) / 60_000;
+        let minutes = unix_ms().saturating_sub(state.saved_at_ms) / 60_000;
         let age = match minutes {
             0 => "just now".into(),
             1..120 => format!("{minutes} min ago"),

@@ -3,19 +3,19 @@
 mod options;
 
 pub(super) use options::Args;
-pub(in crate::commands) use options::{group_engine, group_nodes};
 
 use super::fork::Source;
 use super::{dev, fault, live, report, temporary};
-use crate::commands::governance;
-use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::bad_lines::with_bad_lines;
+use crate::support::governance;
+use crate::support::nodes::Nodes;
+use crate::support::runtime::interrupted;
 use std::future::Future;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use witan_testnet::faults::stage::{self, Stage};
-use witan_testnet::faults::{Fault, Line};
+use witan_testnet::faults::stage;
 use witan_testnet::local::{Network, command};
 use witan_types::NEWEST_PROTOCOL;
 
@@ -160,14 +160,6 @@ fn announce(
     Ok(())
 }
 
-/// Stages a fault of the lines between all nodes, as `witan testnet fault link` does.
-pub(crate) async fn with_bad_lines(network: Network, line: Line) -> Result<(), CliError> {
-    let everyone = network.node_names().iter().filter_map(|name| name.parse().ok()).collect();
-    let mut stage = Stage::open(network).map_err(CliError::failed)?;
-    let fault = Fault::Link { from: everyone, to: Vec::new(), line };
-    stage.begin(&fault, None).await.map(drop).map_err(CliError::failed)
-}
-
 /// The network's files: new ones, or those of an existing network.
 async fn prepare(args: &Args, source: Option<&Source>, context: &Context) -> Result<Network, CliError> {
     let token = context.rpc_token()?;
@@ -228,19 +220,4 @@ pub(super) async fn start(network: &mut Network) -> Result<(), CliError> {
     let nodes = u32::try_from(network.description().nodes.len()).unwrap_or(u32::MAX);
     let timeout = network.genesis()?.parameters.scale(READY_TIMEOUT);
     Ok(network.wait_ready(timeout.max(READY_PER_NODE.saturating_mul(nodes))).await?)
-}
-
-/// Ends with the first signal that asks this command to stop. The nodes don't get it: they have groups of their own.
-pub(in crate::commands) fn interrupted() -> Result<impl Future<Output = ()>, CliError> {
-    let listen = |kind| signal(kind).map_err(CliError::failed);
-    let mut interrupt = listen(SignalKind::interrupt())?;
-    let mut terminate = listen(SignalKind::terminate())?;
-    let mut hang_up = listen(SignalKind::hangup())?;
-    Ok(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hang_up.recv() => {}
-        }
-    })
 }

@@ -7,9 +7,9 @@ mod terminal;
 
 use super::access::{self, Need};
 use super::report;
-use super::up::interrupted;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::runtime::interrupted;
 use look::Observer;
 use std::time::Duration;
 use terminal::Screen;

@@ -1,11 +1,10 @@
 //! `witan tx delete-prefix`.
 
-use super::{FIRST_ACCOUNT, Options};
-use crate::commands::contact::Contact;
-use crate::commands::governance;
-use crate::commands::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::contact::Contact;
+use crate::support::transaction::{FIRST_ACCOUNT, Options};
+use crate::support::{governance, signing, text};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use witan_rpc::methods::MAX_PAGE;
@@ -42,7 +41,7 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
     } else if checks.iter().any(|check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. })) {
         governance::upgrade_local(LEASES_PROTOCOL, context).await?;
     }
-    let writer = signer::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;
+    let writer = signing::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;
     let (mut deleted, mut noted) = (0, Instant::now());
     let progress = |count| {
         deleted = count;

@@ -1,6 +1,6 @@
 //! The file of `witan tx send --file`: ops and checks in the JSON form of JSON-RPC.
 
-use crate::commands::text;
+use crate::support::text;
 use serde_json::{Map, Value};
 use std::path::Path;
 use witan_input::{Document, InputError};

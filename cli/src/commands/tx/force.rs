@@ -1,11 +1,11 @@
 //! `witan tx force`: writes on a devnet what only its owner could.
 
 use super::value;
-use crate::commands::contact::Contact;
-use crate::commands::signer::find_account;
-use crate::commands::{contract, text};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::contact::Contact;
+use crate::support::signing::find_account;
+use crate::support::{contracts, text};
 use witan_rpc::At;
 use witan_types::force::ForcedValue;
 use witan_types::{Account, Key, Op};
@@ -40,8 +40,8 @@ impl Args {
     pub(super) async fn op(&self, contact: &Contact, hex: bool, context: &Context) -> Result<Op, CliError> {
         if let (Some(contract), Some(admin)) = (self.contract, &self.admin) {
             let admin = Some(find_account(admin, "--admin ", context)?);
-            let view = contract::show::find(contact, contract, At::Latest).await?;
-            let code = contract::show::read_code(contact, &view, At::Latest).await?;
+            let view = contracts::find(contact, contract, At::Latest).await?;
+            let code = contracts::read_code(contact, &view, At::Latest).await?;
             return Ok(Op::ForceContract { contract, code, admin });
         }
         let key = text::bytes(self.key.as_deref().unwrap_or_default(), hex).map_err(CliError::Usage)?;

@@ -1,10 +1,10 @@
 //! `witan tx list`: what an account has done, or everybody.
 
-use crate::commands::contact::Contact;
-use crate::commands::signer::find_account;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::contact::Contact;
+use crate::support::signing::find_account;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use witan_rpc::{AccountRole, ClientError, RpcError, TransactionPage};

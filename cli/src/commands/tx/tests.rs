@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::context::tests::{context, network};
+use crate::support::outcome::describe;
 use clap::Parser as _;
 use serde_json::json;
-use witan_rpc::{Phase, PhaseView};
+use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView};
 use witan_types::{Account, ChainId, Check, SecretKey};
 
 #[derive(clap::Parser)]
@@ -223,18 +224,4 @@ fn a_file_may_leave_fuel_and_withdrawals_to_the_estimate() {
         json!([{"op": "get", "key": "a"}, {"op": "deploy", "salt": "1", "code": "0x", "input": "0xz"}]);
     let error = ops_from_json(wrong, &frame(), false).unwrap_err();
     assert!(error.contains("ops[1].input: the input starts with 0x"), "{error}");
-}
-
-#[test]
-fn only_the_default_expiry_grows_on_a_slow_network() {
-    for (base_timeout_ms, max_tx_lifetime_ms, expected) in [
-        (1_000, 90_000, [60, 60]),
-        (1_000, 10_000, [5, 5]),
-        (20_000, 320_000, [160, 60]),
-        (2_000, 600_000, [120, 60]),
-    ] {
-        let parameters = Parameters { base_timeout_ms, max_tx_lifetime_ms, ..Parameters::default() };
-        let seconds = |is_typed| expiry(DEFAULT_EXPIRY, is_typed, &parameters).unwrap().as_secs();
-        assert_eq!([false, true].map(seconds), expected);
-    }
 }

@@ -1,7 +1,7 @@
 //! The value of a write: an argument, a file or standard input.
 
-use crate::commands::text;
 use crate::error::CliError;
+use crate::support::text;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use witan_types::transaction::MAX_VALUE_BYTES;

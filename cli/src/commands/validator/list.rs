@@ -1,9 +1,9 @@
 //! `witan validator list`.
 
-use crate::commands::nodes::Nodes;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::nodes::Nodes;
 use witan_rpc::{GroupMembership, MembershipView, ValidatorEntry, ValidatorState};
 use witan_types::Hash;
 

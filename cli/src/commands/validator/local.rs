@@ -1,73 +1,17 @@
 //! The steps on a validator's own machine, which commands perform themselves for the nodes of a local network.
 
-use super::find;
-use crate::commands::governance::{self, Options, Plan, Report, Status, Waiting};
-use crate::commands::nodes::{Node, Nodes};
 use crate::context::Context;
 use crate::error::CliError;
-use std::path::Path;
+use crate::support::governance::{self, Options, Plan, Report, Status, Waiting};
+use crate::support::nodes::{Node, Nodes};
+use crate::support::validators::{ensure_key, find, public_key, restart_if_running};
 use std::time::Duration;
 use witan_node::home::Home;
-use witan_node::keys::{self, Access};
+use witan_node::keys;
 use witan_rpc::{Standing, ValidatorEntry};
 use witan_testnet::local::Network;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, Hash, NodeId, PublicKey};
-
-const START_TIMEOUT: Duration = Duration::from_secs(60);
-
-fn public_key(path: &Path) -> Result<PublicKey, CliError> {
-    Ok(keys::inspect(path, Access::from_environment().map_err(CliError::failed)?)?.0)
-}
-
-async fn restart_if_running(network: &mut Network, name: &str) -> Result<(), CliError> {
-    if network.is_running(name) {
-        network.restart(name).await?;
-        network.wait_answering(&[name.to_owned()], START_TIMEOUT).await?;
-    }
-    Ok(())
-}
-
-/// Returns the key in a node's key file. If there is none, generates one and restarts the node to load it.
-async fn ensure_key(
-    network: &mut Network,
-    name: &str,
-    path: &Path,
-    dry_run: bool,
-) -> Result<PublicKey, CliError> {
-    if path.exists() {
-        return public_key(path);
-    }
-    let secret = keys::generate();
-    if !dry_run {
-        keys::write_plain(path, &secret)?;
-        network.stop_signer(name).await?;
-        restart_if_running(network, name).await?;
-    }
-    Ok(secret.public())
-}
-
-/// Prepares a node to become a validator, and returns its identity.
-///
-/// # Errors
-/// If its files cannot be read or written.
-pub(in crate::commands) async fn candidate(
-    network: &mut Network,
-    name: &str,
-    dry_run: bool,
-) -> Result<GenesisValidator, CliError> {
-    let home = Home::new(&network.node(name)?.home);
-    let key_path = Home::new(network.node(name)?.key_home()).validator_key_path();
-    if !dry_run {
-        network.mark_newcomer(name)?;
-    }
-    let key = ensure_key(network, name, &key_path, dry_run).await?;
-    Ok(GenesisValidator {
-        name: name.to_owned(),
-        key,
-        node: NodeId(Hash(public_key(&home.node_key_path())?.0)),
-    })
-}
+use witan_types::{Action, Hash, NodeId};
 
 /// Lists a leaver of a permissioned local network as a follower, so that its process goes on serving clients.
 pub(super) async fn keep_as_follower(

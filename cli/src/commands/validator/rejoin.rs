@@ -1,11 +1,10 @@
 //! `witan validator rejoin`: a validator that lost its signing records asks for a new epoch.
 
-use crate::commands::governance;
-use crate::commands::maintenance::HomeArg;
-use crate::commands::nodes::Nodes;
-use crate::commands::text;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::maintenance::HomeArg;
+use crate::support::nodes::Nodes;
+use crate::support::{governance, text};
 use serde_json::json;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};

@@ -2,8 +2,8 @@
 
 use super::{Session, Survey};
 use crate::commands::chain::repair;
-use crate::commands::governance::{Report, Status, Waiting};
 use crate::error::CliError;
+use crate::support::governance::{Report, Status, Waiting};
 use serde::Serialize;
 use std::time::Duration;
 use witan_planner::{Step, recover_all, stalled_groups};

@@ -1,9 +1,9 @@
 //! Checks of a plan's base block against the nodes: before it is signed, and once it is approved.
 
 use super::{Session, Survey};
-use crate::commands::governance::Waiting;
-use crate::commands::remote::failed;
 use crate::error::CliError;
+use crate::support::governance::Waiting;
+use crate::support::remote::failed;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use witan_planner::{Assumption, Uptake};

@@ -1,11 +1,11 @@
 //! The root group cannot execute approvals without a quorum, so operators sign a certificate that each node verifies.
 
 use super::{Session, Survey};
-use crate::commands::document::write_document;
-use crate::commands::governance::{self, Goal, Plan, Report, Status};
-use crate::commands::nodes::Node;
-use crate::commands::remote::failed;
 use crate::error::CliError;
+use crate::files::write_document;
+use crate::support::governance::{self, Goal, Plan, Report, Status};
+use crate::support::nodes::Node;
+use crate::support::remote::failed;
 use futures::future::join_all;
 use serde::Deserialize;
 use serde_json::json;

@@ -1,10 +1,11 @@
 //! Collection of the planner's input: the nodes' reports, and what other operators have signed.
 
 use super::Session;
-use crate::commands::governance::Waiting;
-use crate::commands::nodes::Node;
-use crate::commands::remote::failed;
 use crate::error::CliError;
+use crate::support::clock::unix_ms;
+use crate::support::governance::Waiting;
+use crate::support::nodes::Node;
+use crate::support::remote::failed;
 use std::time::Duration;
 use witan_planner::{RecoveryPlan, Report, Request};
 use witan_types::committee::LARGE_GROUP;
@@ -90,7 +91,7 @@ impl Session<'_> {
         let silent = self.nodes.names().filter(|name| reports.iter().all(|report| report.name != **name));
         let is_upgradable = reports.iter().all(Report::supports_generations);
         let request = Request {
-            now_ms: witan_testnet::unix_ms(),
+            now_ms: unix_ms(),
             silent: silent.cloned().collect(),
             upgrade: self.request.upgrade || (self.signs_for_all() && is_upgradable),
             ..self.request.clone()

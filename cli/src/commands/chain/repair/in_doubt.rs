@@ -1,10 +1,10 @@
 //! The transactions that are in doubt between two shards, and the effect of a repair on each.
 
-use crate::commands::governance::{Options, Waiting};
-use crate::commands::nodes::Node;
-use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::governance::{Options, Waiting};
+use crate::support::nodes::Node;
+use crate::support::remote::failed;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::commands::Cli;
+use crate::command_line::Cli;
 use serde_json::json;
 
 fn encoded(args: &[&str]) -> Result<Vec<u8>, String> {

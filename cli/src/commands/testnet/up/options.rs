@@ -3,6 +3,7 @@
 use crate::commands::testnet::dev;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::arguments::{group_engine, group_nodes};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,7 +11,6 @@ use witan_node::config::Setting as _;
 use witan_testnet::faults::Line;
 use witan_testnet::local::{GroupEntry, Layout, Network, Spec};
 use witan_types::action::FORCE_PROTOCOL;
-use witan_types::genesis::UnknownEngine;
 use witan_types::{EngineKind, FIRST_PROTOCOL, GroupId, NEWEST_PROTOCOL};
 
 const EXAMPLE: &str = "\
@@ -115,33 +115,6 @@ fn duration(text: &str) -> Result<Duration, String> {
         Ok(Duration::ZERO)
     } else {
         Duration::read_text(text).map_err(|expected| format!("expected {expected}"))
-    }
-}
-
-/// An engine for one group.
-pub(in crate::commands) fn group_engine(text: &str) -> Result<(GroupId, EngineKind), String> {
-    let (group, engine) = text.split_once('=').ok_or("expected a group and its engine, such as 1=pbft")?;
-    let group = match group {
-        "root" => Ok(0),
-        number => number.parse().map_err(|_| format!("invalid group {number:?}: expected root or a number")),
-    };
-    Ok((GroupId(group?), engine.parse().map_err(|error: UnknownEngine| error.to_string())?))
-}
-
-/// The members of one group, by the places of their nodes, ascending.
-pub(in crate::commands) fn group_nodes(text: &str) -> Result<(GroupId, Vec<u16>), String> {
-    let expected = "expected a group and its nodes, such as 1=n0+n1+n2+n3";
-    let (group, nodes) = text.split_once('=').ok_or(expected)?;
-    let group = group.parse().map_err(|_| format!("invalid group {group:?}: expected a number"))?;
-    let place = |name: &str| {
-        let place = name.strip_prefix('n').and_then(|number| number.parse().ok());
-        place.ok_or_else(|| format!("invalid node {name:?}: {expected}"))
-    };
-    let mut places = nodes.split('+').map(place).collect::<Result<Vec<u16>, String>>()?;
-    places.sort_unstable();
-    match places.iter().zip(places.iter().skip(1)).find(|(one, next)| one == next) {
-        Some((twice, _)) => Err(format!("n{twice} is listed twice in group {group}")),
-        None => Ok((GroupId(group), places)),
     }
 }
 
@@ -356,19 +329,5 @@ mod tests {
         for refused in ["0", "99", "3 -e paxos", "3 --group-engines 1=paxos", "5 --fork a --fork-genesis b"] {
             assert_eq!(wanted(&format!("up --protocol {refused}")), None, "{refused}");
         }
-    }
-
-    #[test]
-    fn members_are_named_by_their_nodes_in_any_order_and_once() {
-        assert_eq!(group_nodes("2=n4+n10+n5"), Ok((GroupId(2), vec![4, 5, 10])));
-        for (wrong, why) in [
-            ("1", "such as"),
-            ("root=n0", "invalid group"),
-            ("1=n0+x", "invalid node"),
-            ("1=", "invalid node"),
-        ] {
-            assert!(group_nodes(wrong).unwrap_err().contains(why), "{wrong}");
-        }
-        assert!(group_nodes("1=n2+n2").unwrap_err().contains("twice"));
     }
 }
