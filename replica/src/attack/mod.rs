@@ -2,6 +2,7 @@
 //! Used by the simulator and by fault drills on networks whose genesis sets `devnet`.
 
 mod batches;
+mod custom;
 mod dialect;
 mod forge;
 mod slow_leader;
@@ -9,6 +10,8 @@ mod slow_leader;
 mod tests;
 mod withhold;
 
+pub use custom::{Custom, open_custom};
+#[expect(deprecated, reason = "released API")]
 pub use slow_leader::{open_slow_leader, open_slow_member};
 
 use crate::message::{split_epoch, tag_epoch};

@@ -5,8 +5,7 @@
 //! apply to it.
 
 use crate::event::Now;
-use crate::replica::{Open, Opened, Replica, open_group};
-use crate::replica::{open_member, open_member_with};
+use crate::replica::{Open, Opened, Replica, open_member, open_member_with};
 use crate::signing::Credentials;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
@@ -23,11 +22,12 @@ use witan_types::{Block, Committee, EngineKind, FaultModel, Payload, ValidatorIn
 /// The percentage of the timeout that passes before a proposal. The rest covers jitter and the votes.
 const DELAY_PERCENT: u32 = 80;
 
-/// Like [`open_group`], for a validator that performs [`Attack::SlowLeader`](super::Attack::SlowLeader). A
-/// group that tolerates no Byzantine faults opens unchanged.
+/// Like [`open_slow_member`], without credentials.
 ///
 /// # Errors
-/// As [`open_group`].
+/// As [`open_member`].
+#[deprecated(note = "signs only in the first epoch: use `open_slow_member`")]
+#[expect(deprecated, reason = "released API")]
 pub fn open_slow_leader<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
@@ -36,12 +36,13 @@ pub fn open_slow_leader<S: Store + Send + 'static>(
         Some(EngineKind::HotStuff) => open_with::<HotStuff, S>(open, now),
         Some(EngineKind::Pbft) => open_with::<Pbft, S>(open, now),
         Some(EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup) | None => {
-            open_group(open, now)
+            crate::open_group(open, now)
         }
     }
 }
 
-/// Like [`open_slow_leader`], for [`open_member`]. The validator is slow in the epochs of its group's first engine.
+/// Like [`open_member`], for a validator that performs [`Attack::SlowLeader`](super::Attack::SlowLeader) in the
+/// epochs of its group's first engine. A group that tolerates no Byzantine faults opens unchanged.
 ///
 /// # Errors
 /// As [`open_member`].
@@ -51,14 +52,15 @@ pub fn open_slow_member<S: Store + Send + 'static>(
     now: Now,
 ) -> Result<Opened, LedgerError> {
     match open.genesis.engine(open.group) {
-        Some(EngineKind::HotStuff) => open_member_with::<Slow<HotStuff>, S>(open, credentials, now),
-        Some(EngineKind::Pbft) => open_member_with::<Slow<Pbft>, S>(open, credentials, now),
+        Some(EngineKind::HotStuff) => open_member_with(open, credentials, now, Slow::<HotStuff>::open),
+        Some(EngineKind::Pbft) => open_member_with(open, credentials, now, Slow::<Pbft>::open),
         Some(EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup) | None => {
             open_member(open, credentials, now)
         }
     }
 }
 
+#[expect(deprecated, reason = "released API")]
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,

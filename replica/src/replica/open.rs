@@ -57,6 +57,7 @@ pub type Opened = (Box<dyn Group>, MessageVerifier, Effects);
 ///
 /// # Errors
 /// If the stored ledger is inconsistent or does not match the genesis.
+#[deprecated(note = "signs only in the first epoch: use `open_member`")]
 pub fn open_group<S: Store + Send + 'static>(open: Open<'_, S>, now: Now) -> Result<Opened, LedgerError> {
     open_any(open, now, Signing::FirstEpoch { screens: false })
 }
@@ -67,6 +68,7 @@ pub fn open_group<S: Store + Send + 'static>(open: Open<'_, S>, now: Now) -> Res
 ///
 /// # Errors
 /// If the stored ledger is inconsistent or does not match the genesis.
+#[deprecated(note = "signs only in the first epoch: use `open_member` with `Credentials::screens`")]
 pub fn open_group_screened<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
@@ -74,8 +76,8 @@ pub fn open_group_screened<S: Store + Send + 'static>(
     open_any(open, now, Signing::FirstEpoch { screens: true })
 }
 
-/// Opens a group for a node that takes part in every epoch. The functions above sign only in the first. The validator of
-/// [`Open::identity`] is ignored, and the host stores each [`Effects::head`].
+/// Opens a group for a node that takes part in every epoch. The validator of [`Open::identity`] is ignored,
+/// and the host stores each [`Effects::head`].
 ///
 /// # Errors
 /// If the stored ledger is inconsistent or does not match the genesis.
@@ -92,13 +94,19 @@ pub(crate) fn open_member_with<E: Engine + Send + 'static, S: Store + Send + 'st
     open: Open<'_, S>,
     credentials: Credentials,
     now: Now,
+    start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
 ) -> Result<Opened, LedgerError> {
-    open_with::<E, S>(open, now, Signing::AllEpochs(Box::new(credentials), Mutant::default()))
+    let signing = Signing::AllEpochs(Box::new(credentials), Mutant::default());
+    let (replica, verifier, effects) = Replica::build(open, now, signing, start)?;
+    Ok((Box::new(replica), verifier, effects))
 }
 
 /// The epochs in which a replica may sign.
 enum Signing {
-    FirstEpoch { screens: bool },
+    /// Only for the deprecated constructors, whose callers store no log head.
+    FirstEpoch {
+        screens: bool,
+    },
     AllEpochs(Box<Credentials>, Mutant),
 }
 
@@ -108,15 +116,7 @@ fn open_any<S: Store + Send + 'static>(
     now: Now,
     signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    open_with::<HotStuff, S>(open, now, signing)
-}
-
-fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
-    open: Open<'_, S>,
-    now: Now,
-    signing: Signing,
-) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::<E, S>::build(open, now, signing, E::open)?;
+    let (replica, verifier, effects) = Replica::build(open, now, signing, HotStuff::open)?;
     Ok((Box::new(replica), verifier, effects))
 }
 
@@ -125,14 +125,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     ///
     /// # Errors
     /// If the stored ledger is inconsistent or does not match the genesis.
+    #[deprecated(note = "signs only in the first epoch: use `open_member`")]
     pub fn open(open: Open<'_, S>, now: Now) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::open_from(open, now, E::open)
+        Replica::build(open, now, Signing::FirstEpoch { screens: false }, E::open)
     }
 
     /// Opens the group with screening, like [`open_group_screened`].
     ///
     /// # Errors
     /// If the stored ledger is inconsistent or does not match the genesis.
+    #[deprecated(note = "signs only in the first epoch: use `open_member` with `Credentials::screens`")]
     pub fn open_screened(
         open: Open<'_, S>,
         now: Now,
@@ -145,6 +147,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     ///
     /// # Errors
     /// If the stored ledger is inconsistent or does not match the genesis.
+    #[deprecated(note = "signs only in the first epoch: use `attack::open_custom`")]
     pub fn open_from(
         open: Open<'_, S>,
         now: Now,

@@ -2,20 +2,21 @@
 
 use crate::disk::Disk;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Instance, Seq, Tick};
 use witan_consensus::hotstuff::HotStuff;
 use witan_ledger::mempool::Limits;
-use witan_ledger::{LedgerError, Store};
+use witan_ledger::{Directory, LedgerError, Store};
 use witan_replica::{
-    Admission, Effects, Event, Group, GroupStatus, Identity, LedgerWrite, Message, MessageVerifier, NoCache,
-    Notice, Now, Open, OtherGroup, Recipient, Replica, Source, Ticket, Timer, Truncation, VerifiedMessage,
-    WriteSeq,
+    Admission, Credentials, Effects, Event, Group, GroupStatus, Identity, LedgerWrite, LogHead, Message,
+    MessageVerifier, NoCache, Notice, Now, Open, OtherGroup, Recipient, Source, Ticket, Timer, Truncation,
+    VerifiedMessage, WriteSeq, open_member,
 };
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
     Account, Committee, EngineKind, Epoch, FaultModel, Genesis, GroupId, Hash, Height, IdentifiedTransaction,
-    Key, NodeId, Op, Scheme, SecretKey, SignedTransaction, Transaction, ValidatorIndex, Wire,
+    Key, NodeId, Op, Scheme, SecretKey, SignedTransaction, Transaction, Wire,
 };
 
 /// The wall clock when a run starts.
@@ -53,6 +54,29 @@ pub(crate) fn genesis(validators: usize) -> Genesis {
         balances: vec![],
         parameters: Parameters::default(),
     }
+}
+
+/// The state of a node that has this ledger and no consensus log.
+pub(crate) fn without_log(genesis: &Genesis, place: usize, store: Disk) -> Open<'_, Disk> {
+    Open {
+        genesis,
+        group: GROUP,
+        identity: Identity { node: node(place), validator: None },
+        store,
+        records: Vec::new(),
+        stable: 0,
+        batches: Vec::new(),
+        min_batch_bytes: witan_replica::MIN_BATCH_BYTES,
+        mempool: Limits::default(),
+        seed: place as u64,
+        scheme: Scheme::StandIn,
+    }
+}
+
+/// The credentials of a new node that skips screening.
+pub(crate) fn credentials(genesis: &Genesis, key: Option<SecretKey>) -> Credentials {
+    let (keys, directory) = (key.into_iter().collect(), Arc::new(Directory::first(genesis)));
+    Credentials { keys, head: None, lost: None, screens: false, entropy: [0; 32], directory }
 }
 
 pub(crate) fn verifier(genesis: &Genesis) -> MessageVerifier {
@@ -103,9 +127,10 @@ pub(crate) fn put_at(key: Key, genesis: &Genesis, salt: u64, expires_at_ms: u64)
 /// One node: its replica, host state and disks.
 #[derive(Debug)]
 pub(crate) struct Node {
-    pub(crate) replica: Option<Replica<HotStuff, Disk>>,
+    pub(crate) replica: Option<Box<dyn Group>>,
     pub(crate) disk: Disk,
     log: BTreeMap<Seq, Vec<u8>>,
+    head: Option<LogHead>,
     stable: Height,
     pub(crate) batches: BTreeMap<u64, Vec<u8>>,
     timers: BTreeMap<Timer, Duration>,
@@ -140,6 +165,7 @@ impl Node {
             replica: None,
             disk: Disk::default(),
             log: BTreeMap::new(),
+            head: None,
             stable: 0,
             batches: BTreeMap::new(),
             timers: BTreeMap::new(),
@@ -221,25 +247,22 @@ impl Cluster {
     /// Starts a node from its disks.
     pub(crate) fn open(&mut self, place: usize) -> Result<(), LedgerError> {
         let is_validator = place < self.genesis.validators.len();
-        let validator = is_validator.then(|| (ValidatorIndex(place as u16), key(place)));
         let node_state = &mut self.nodes[place];
         node_state.timers.clear();
         let open = Open {
-            genesis: &self.genesis,
-            group: GROUP,
-            identity: Identity { node: node(place), validator },
-            store: node_state.disk.clone(),
             records: node_state.log.iter().map(|(seq, bytes)| (*seq, bytes.clone())).collect(),
             stable: node_state.stable,
             batches: node_state.batches.iter().map(|(number, bytes)| (*number, bytes.clone())).collect(),
             min_batch_bytes: self.min_batch_bytes,
-            mempool: Limits::default(),
-            seed: place as u64,
-            scheme: Scheme::StandIn,
+            ..without_log(&self.genesis, place, node_state.disk.clone())
         };
         let now = Now { tick: Tick(self.elapsed), wall_ms: START_MS + self.elapsed.as_millis() as u64 };
-        let (replica, _, effects) =
-            if node_state.screens { Replica::open_screened(open, now)? } else { Replica::open(open, now)? };
+        let credentials = Credentials {
+            head: node_state.head.clone(),
+            screens: node_state.screens,
+            ..credentials(&self.genesis, is_validator.then(|| key(place)))
+        };
+        let (replica, _, effects) = open_member(open, credentials, now)?;
         node_state.replica = Some(replica);
         self.obey(place, effects);
         Ok(())
@@ -348,6 +371,9 @@ impl Cluster {
 
     /// Applies effects. Writes become durable in the next event.
     fn obey(&mut self, place: usize, effects: Effects) {
+        if let Some(head) = effects.head {
+            self.nodes[place].head = Some(*head);
+        }
         self.persist(place, effects.persist, effects.truncate);
         self.persist_batches(place, effects.batches, &effects.forget_batches);
         self.write(place, effects.writes);

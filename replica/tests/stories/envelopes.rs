@@ -1,6 +1,8 @@
 //! Verification of cross-group envelopes, with real signatures, before a validator processes them.
 
-use crate::cluster::{Cluster, GROUP, genesis, key, node, proposal, verifier_among};
+use crate::cluster::{
+    Cluster, GROUP, credentials, genesis, key, node, proposal, verifier_among, without_log,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -337,21 +339,11 @@ fn a_repeatedly_delivered_envelope_is_consumed_once() {
 #[test]
 fn a_replica_does_not_penalize_envelopes_of_shards_that_it_has_not_heard_of() {
     let (stage, genesis) = (Stage::new(), Cluster::running(4, 0).genesis);
-    let open = witan_replica::Open {
-        genesis: &genesis,
-        group: GROUP,
-        identity: witan_replica::Identity { node: node(0), validator: None },
-        store: witan_ledger::MemoryStore::default(),
-        records: Vec::new(),
-        stable: 0,
-        batches: Vec::new(),
-        mempool: Default::default(),
-        min_batch_bytes: 1,
-        seed: 0,
-        scheme: witan_types::Scheme::Ed25519,
-    };
+    let open = without_log(&genesis, 0, Default::default());
+    let open = witan_replica::Open { scheme: witan_types::Scheme::Ed25519, ..open };
     let now = witan_replica::Now { tick: Default::default(), wall_ms: 0 };
-    let stage = Stage { verifier: witan_replica::open_group(open, now).unwrap().1, ..stage };
+    let (_, verifier, _) = witan_replica::open_member(open, credentials(&genesis, None), now).unwrap();
+    let stage = Stage { verifier, ..stage };
     let of_new_shard = stage.envelope(0..3, OTHER, |outcome, _| outcome.group = GroupId(9));
     assert_eq!(stage.hear(node(1), of_new_shard), Ok(()));
     let of_root = stage.envelope(0..3, OTHER, |outcome, _| outcome.group = GroupId::ROOT);

@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, GROUP, genesis, put, put_at};
 use std::time::Duration;
 use witan_ledger::{first_owner, slot_of};
 use witan_replica::message::Heartbeat;
-use witan_replica::{Admission, Group as _, Message, Notice};
+use witan_replica::{Admission, Message, Notice};
 use witan_types::genesis::GenesisGroup;
 use witan_types::{EngineKind, GroupId, Key};
 

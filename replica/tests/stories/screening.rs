@@ -1,10 +1,11 @@
 //! A member without consensus records checks the sealed chain for its own signature before it votes.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, key, without_log};
 use std::time::Duration;
+use witan_consensus::{engine::Engine as _, hotstuff::HotStuff};
 use witan_ledger::Store as _;
-use witan_replica::Message;
 use witan_replica::message::Heartbeat;
+use witan_replica::{Group as _, Message, Replica};
 use witan_types::ValidatorIndex;
 
 const A_WHILE: Duration = Duration::from_secs(5);
@@ -120,4 +121,30 @@ fn no_share_leaves_before_the_first_record_is_durable() {
     cluster.run(A_WHILE);
     assert_eq!(cluster.nodes[3].signed_before, None);
     assert!(cluster.status(3).consensus.is_some());
+}
+
+#[test]
+#[expect(deprecated, reason = "released API")]
+fn the_first_epoch_constructors_screen_only_if_asked_and_store_no_head() {
+    let (cluster, signer) = with_a_signer();
+    let now = cluster.now();
+    let open = || {
+        let mut open = without_log(&cluster.genesis, signer, cluster.nodes[signer].disk.clone());
+        open.identity.validator = Some((ValidatorIndex(signer as u16), key(signer)));
+        open
+    };
+    for opened in
+        [witan_replica::open_group(open(), now), witan_replica::attack::open_slow_leader(open(), now)]
+    {
+        assert!(opened.unwrap().0.status(now).consensus.is_some());
+    }
+    for opened in [Replica::open(open(), now), Replica::open_from(open(), now, HotStuff::open)] {
+        assert!(opened.unwrap().0.status(now).consensus.is_some());
+    }
+    for effects in [
+        witan_replica::open_group_screened(open(), now).unwrap().2,
+        Replica::<HotStuff, _>::open_screened(open(), now).unwrap().2,
+    ] {
+        assert!(effects.signed_before.is_some() && effects.head.is_none());
+    }
 }

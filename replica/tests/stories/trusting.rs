@@ -1,24 +1,23 @@
 //! Forwarding of client transactions by a member of a Raft group.
 
-use crate::cluster::{GROUP, START_MS, genesis, key, node, put};
+use crate::cluster::{GROUP, START_MS, credentials, genesis, key, node, put, without_log};
 use crate::disk::Disk;
 use std::time::Duration;
 use witan_consensus::engine::{Instance, Tick};
 use witan_consensus::raft::{Append, Message as Inner, Point, Raft};
-use witan_ledger::mempool::Limits;
 use witan_replica::{
-    Effects, Event, Group, Identity, Message, MessageVerifier, NoCache, Now, Open, Recipient, Replica,
-    Source, Ticket, Timer,
+    Effects, Event, Group, Message, MessageVerifier, NoCache, Now, Recipient, Source, Ticket, Timer,
+    open_member,
 };
 use witan_types::{
     BlockId, Committee, EngineKind, Epoch, FaultModel, Genesis, IdentifiedTransaction, Scheme,
-    SignedTransaction, ValidatorIndex, Wire,
+    SignedTransaction, Wire,
 };
 
 /// Member 0 of three, driven by scripted messages from the others.
 struct Member {
     genesis: Genesis,
-    replica: Replica<Raft, Disk>,
+    replica: Box<dyn Group>,
     verifier: MessageVerifier,
     base: BlockId,
     elapsed: Duration,
@@ -30,21 +29,9 @@ impl Member {
         genesis.permissioned = true;
         genesis.groups.iter_mut().for_each(|group| group.engine = EngineKind::Raft);
         let disk = Disk::default();
-        let open = Open {
-            genesis: &genesis,
-            group: GROUP,
-            identity: Identity { node: node(0), validator: Some((ValidatorIndex(0), key(0))) },
-            store: disk.clone(),
-            records: Vec::new(),
-            stable: 0,
-            batches: Vec::new(),
-            min_batch_bytes: witan_replica::MIN_BATCH_BYTES,
-            mempool: Limits::default(),
-            seed: 0,
-            scheme: Scheme::StandIn,
-        };
+        let open = without_log(&genesis, 0, disk.clone());
         let now = Now { tick: Tick(Duration::ZERO), wall_ms: START_MS };
-        let (replica, _, effects) = Replica::open(open, now).unwrap();
+        let (replica, _, effects) = open_member(open, credentials(&genesis, Some(key(0))), now).unwrap();
         effects.writes.into_iter().for_each(|(_, write)| disk.write(write));
         let keys = genesis.validators.iter().map(|validator| validator.key).collect();
         let committee = Committee::new(keys, FaultModel::Crash).under(Scheme::StandIn);

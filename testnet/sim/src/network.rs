@@ -18,13 +18,13 @@ const GOSSIP_LOSS: u64 = 20;
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
         if let Some(id) =
-            self.ids.get(at).copied().filter(|_| self.is_honest(at) && !self.is_stale(at, group, &bytes))
+            self.identities.id(at).filter(|_| self.is_honest(at) && !self.is_stale(at, group, &bytes))
         {
             if self.scenario.has_epochs() {
                 self.check_epoch_send(at, group, &bytes);
             }
             let directory = self.signed_directory();
-            let verdict = self.hosted(at, group).write_ahead.check_send((at, id), &bytes, &directory);
+            let verdict = self.nodes.hosted(at, group).write_ahead.check_send((at, id), &bytes, &directory);
             self.record_group_result(group, verdict);
         }
         self.send_to_all(nodes, &Packet { from: at, group, delivery: Delivery::OneWay, bytes });
@@ -32,18 +32,14 @@ impl World {
 
     pub(crate) fn send_to_all(&mut self, nodes: &[NodeId], packet: &Packet) {
         for node in nodes {
-            if let Some(to) = self.index_of(node) {
+            if let Some(to) = self.identities.index_of(node) {
                 self.send_packet(to, packet.clone());
             }
         }
     }
 
-    pub(crate) fn index_of(&self, node: &NodeId) -> Option<usize> {
-        self.ids.iter().position(|id| id == node)
-    }
-
     pub(crate) fn request(&mut self, at: usize, group: GroupId, node: NodeId, id: u64, message: &Message) {
-        let Some(to) = self.index_of(&node) else { return };
+        let Some(to) = self.identities.index_of(&node) else { return };
         let fails_after = if self.link(at, to).is_some() { REQUEST_TIMEOUT } else { 5_000 };
         self.schedule_replica(fails_after, at, group, ReplicaEvent::RequestExpired(id));
         self.send_packet(
@@ -66,12 +62,13 @@ impl World {
         let Packet { from, group, delivery, .. } = packet;
         let goes_down = self.message_crash_point(from, group, &packet.bytes, false);
         // A node that crashed partway through a broadcast sends nothing to the remaining peers.
-        if goes_down || self.node(from).process.is_none() || self.crash_points.loses(to, &packet.bytes) {
+        if goes_down || self.nodes.node(from).process.is_none() || self.crash_points.loses(to, &packet.bytes)
+        {
             return;
         }
         self.trace.bytes(&packet.bytes);
         self.meter.work.messages += 1;
-        let Some(to) = self.attackers.twins().route(self.now_us, from, to, delivery) else { return };
+        let Some(to) = self.attackers.twins().route(self.queue.now_us(), from, to, delivery) else { return };
         let letter = Letter { to, bytes: Arc::clone(&packet.bytes) };
         let Some(says) = self.attackers.say((self.home(from), group), &letter, &mut self.random) else {
             return self.transmit(to, 0, &packet);
@@ -96,7 +93,8 @@ impl World {
         for _ in 0..=u64::from(twice) {
             if !self.random.chance(self.faults.loss()) {
                 let late = self.random.below(self.faults.delay());
-                let carried = self.machines.carry(self.now_us, (sender, receiver), packet.bytes.len());
+                let carried =
+                    self.machines.carry(self.queue.now_us(), (sender, receiver), packet.bytes.len());
                 let takes = self.random.within(self.delays.latency.clone()).saturating_add(late);
                 let takes = takes.saturating_add(carried).saturating_add(after_us);
                 match self.faults.line(sender, receiver, &|at, group| self.leads(at, group)) {
@@ -116,7 +114,7 @@ impl World {
             && self.random.chance(u64::from(line.duplicate_percent));
         for _ in 0..=u64::from(twice) {
             let sent = Sent {
-                now_us: self.now_us,
+                now_us: self.queue.now_us(),
                 takes_us: takes_us.saturating_add(self.random.below(micros(line.jitter.0))),
                 bytes: packet.bytes.len(),
                 reordered: self.random.chance(u64::from(line.reorder_percent)),
@@ -144,7 +142,7 @@ impl World {
                     continue;
                 }
                 if wanted {
-                    let number = self.next_id();
+                    let number = self.queue.next_id();
                     self.links.insert((a, b), number);
                 } else {
                     self.links.remove(&(a, b));
@@ -161,19 +159,19 @@ impl World {
 
     /// Notifies all groups of a node if its connection to `peer` has changed.
     pub(crate) fn peer_changed(&mut self, at: usize, peer: usize) {
-        let (link, Some(id)) = (self.link(at, peer), self.ids.get(peer).copied()) else { return };
-        let Some(process) = &mut self.node(at).process else { return };
+        let (link, Some(id)) = (self.link(at, peer), self.identities.id(peer)) else { return };
+        let Some(process) = &mut self.nodes.node(at).process else { return };
         let known = process.connections.get(&peer).copied();
         match link {
             Some(number) => process.connections.insert(peer, number),
             None => process.connections.remove(&peer),
         };
         if known.is_some() && known != link {
-            self.trace.event(self.now_us, at, TraceEvent::PeerDown(peer));
+            self.trace.event(self.queue.now_us(), at, TraceEvent::PeerDown(peer));
             self.with_host(at, |host, now| host.step_all(now, || Event::PeerDown(id)));
         }
         if link.is_some() && known != link {
-            self.trace.event(self.now_us, at, TraceEvent::PeerUp(peer));
+            self.trace.event(self.queue.now_us(), at, TraceEvent::PeerUp(peer));
             self.identify(at, GroupId::ROOT, id);
             self.with_host(at, |host, now| host.step_all(now, || Event::PeerUp(id)));
         }

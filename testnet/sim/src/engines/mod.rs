@@ -7,10 +7,6 @@ mod tests;
 
 #[cfg(feature = "planted-faults")]
 pub use planted::RuleFault;
-#[cfg(feature = "planted-faults")]
-pub(crate) use planted::{
-    open_member_with_faults, open_with_fault, open_with_ledger_fault, open_with_replica_fault,
-};
 
 use std::fmt::Debug;
 use std::marker::PhantomData;

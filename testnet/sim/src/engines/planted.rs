@@ -2,17 +2,14 @@
 //! the replica itself. For tests only.
 
 use crate::host::disk::SharedStore;
-use witan_consensus::engine::Engine;
+use crate::scenario::Scenario;
 use witan_consensus::hotstuff::{self, HotStuff};
 use witan_consensus::pbft::{self, Pbft};
 use witan_consensus::raft::{self, Raft};
 use witan_ledger::LedgerError;
-use witan_ledger::two_phase::PlantedFault;
-use witan_replica::{Credentials, Effects, MessageVerifier, Now, Open, Opened, Replica};
-use witan_types::EngineKind;
-
-/// A replica of any type runs every engine.
-type AnyReplica = Replica<HotStuff, SharedStore>;
+use witan_replica::attack::{Custom, open_custom};
+use witan_replica::{Credentials, Now, Open, Opened, Replica};
+use witan_types::{EngineKind, GroupId};
 
 /// A deliberate bug (mutant) in an engine's rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,79 +31,54 @@ impl RuleFault {
             RuleFault::Raft(_) => EngineKind::Raft,
         }
     }
-}
 
-/// Opens a replica with a mutated engine.
-pub(crate) fn open_with_fault(
-    open: Open<'_, SharedStore>,
-    now: Now,
-    fault: RuleFault,
-) -> Result<Opened, LedgerError> {
-    match fault {
-        RuleFault::HotStuff(fault) => {
-            Replica::open_from(open, now, |setup, records| HotStuff::open_with_fault(setup, records, fault))
-                .map(boxed)
-        }
-        RuleFault::Pbft(fault) => {
-            Replica::open_from(open, now, |setup, records| Pbft::open_with_fault(setup, records, fault))
-                .map(boxed)
-        }
-        RuleFault::Raft(fault) => {
-            Replica::open_from(open, now, |setup, records| Raft::open_with_fault(setup, records, fault))
-                .map(boxed)
+    /// Opens a replica with this mutant.
+    fn open(
+        self,
+        open: Open<'_, SharedStore>,
+        credentials: Credentials,
+        now: Now,
+    ) -> Result<Opened, LedgerError> {
+        match self {
+            RuleFault::HotStuff(fault) => {
+                let start = |setup, records| HotStuff::open_with_fault(setup, records, fault);
+                open_custom(open, Custom { credentials, start }, now)
+            }
+            RuleFault::Pbft(fault) => {
+                let start = |setup, records| Pbft::open_with_fault(setup, records, fault);
+                open_custom(open, Custom { credentials, start }, now)
+            }
+            RuleFault::Raft(fault) => {
+                let start = |setup, records| Raft::open_with_fault(setup, records, fault);
+                open_custom(open, Custom { credentials, start }, now)
+            }
         }
     }
 }
 
-/// Opens a replica with a mutated two-phase commit.
-pub(crate) fn open_with_ledger_fault(
-    open: Open<'_, SharedStore>,
-    now: Now,
-    fault: PlantedFault,
-) -> Result<Opened, LedgerError> {
-    open_planted(open, now, Mutant::OfLedger(fault))
-}
+impl Scenario {
+    /// Whether a group's replicas run a mutant.
+    pub(crate) fn has_mutant(&self, group: GroupId) -> bool {
+        self.rule_fault_of(group).is_some() || self.ledger_fault.is_some() || self.replica_fault.is_some()
+    }
 
-/// Opens a replica with a mutation in the replica's own logic.
-pub(crate) fn open_with_replica_fault(
-    open: Open<'_, SharedStore>,
-    now: Now,
-    fault: witan_replica::PlantedFault,
-) -> Result<Opened, LedgerError> {
-    open_planted(open, now, Mutant::OfReplica(fault))
-}
-
-/// A mutant of the replica and one of the ledger.
-type Faults = (Option<witan_replica::PlantedFault>, Option<PlantedFault>);
-
-/// Opens a replica that takes part in every epoch, with these mutants.
-pub(crate) fn open_member_with_faults(
-    open: Open<'_, SharedStore>,
-    credentials: Credentials,
-    now: Now,
-    (of_replica, of_ledger): Faults,
-) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = AnyReplica::open_mutant(open, credentials, now, of_replica)?;
-    Ok(boxed((of_ledger.into_iter().fold(replica, Replica::planted), verifier, effects)))
-}
-
-/// An engine-independent mutant.
-enum Mutant {
-    OfLedger(PlantedFault),
-    OfReplica(witan_replica::PlantedFault),
-}
-
-fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mutant) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = AnyReplica::open(open, now)?;
-    let replica = match mistake {
-        Mutant::OfLedger(fault) => replica.planted(fault),
-        Mutant::OfReplica(fault) => replica.mistaken(fault),
-    };
-    Ok(boxed((replica, verifier, effects)))
-}
-
-fn boxed<E: Engine + Send + 'static>(
-    (replica, verifier, effects): (Replica<E, SharedStore>, MessageVerifier, Effects),
-) -> Opened {
-    (Box::new(replica), verifier, effects)
+    /// Opens a replica with the run's mutants. Those of an engine's rules apply only without epoch changes.
+    pub(crate) fn open_mutant(
+        &self,
+        open: Open<'_, SharedStore>,
+        credentials: Credentials,
+        now: Now,
+    ) -> Result<Opened, LedgerError> {
+        if let Some(fault) = self.rule_fault_of(open.group).filter(|_| !self.has_epochs()) {
+            return fault.open(open, credentials, now);
+        }
+        // Mutants of epoch changes act while the log opens. Others may replace a part of the opened replica.
+        let (early, late) =
+            if self.has_epochs() { (self.replica_fault, None) } else { (None, self.replica_fault) };
+        // A replica of any type runs every engine.
+        let (replica, verifier, effects) =
+            Replica::<HotStuff, _>::open_mutant(open, credentials, now, early)?;
+        let replica = late.into_iter().fold(replica, Replica::mistaken);
+        Ok((Box::new(self.ledger_fault.into_iter().fold(replica, Replica::planted)), verifier, effects))
+    }
 }

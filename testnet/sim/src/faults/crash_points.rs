@@ -5,8 +5,8 @@
 use super::SimFault;
 use crate::host::disk::SyncContent;
 use crate::report::trace::TraceEvent;
-use crate::scenario::GROUP;
 use crate::scenario::plan::Plan;
+use crate::scenario::{GROUP, Scenario};
 use crate::world::{ReplicaEvent, World};
 use serde::Serialize;
 use witan_replica::Message;
@@ -253,16 +253,14 @@ impl CrashPoints {
     }
 }
 
-impl World {
+impl Scenario {
     /// Returns the kind of crash, if this run enumerates pipeline crash points.
     pub(crate) fn planned_crash(&self) -> Option<Crash> {
-        if let Plan::CrashInPipeline(planned) = *self.scenario.inner_plan() {
-            Some(planned.crash)
-        } else {
-            None
-        }
+        if let Plan::CrashInPipeline(planned) = *self.inner_plan() { Some(planned.crash) } else { None }
     }
+}
 
+impl World {
     /// Submits all transactions at once and starts counting crash points. In a run with epochs, the operators also
     /// replace the last validator.
     pub(crate) fn fill_pipeline(&mut self) {
@@ -270,8 +268,8 @@ impl World {
             self.plan_change();
             self.approve_planned();
         }
-        self.crash_points.open_until_us = Some(self.now_us.saturating_add(WINDOW_US));
-        let wall_ms = self.wall_ms();
+        self.crash_points.open_until_us = Some(self.queue.now_us().saturating_add(WINDOW_US));
+        let wall_ms = self.queue.wall_ms();
         for at in std::iter::repeat_n(AUTHOR, TO_AUTHOR).chain([SECOND_AUTHOR]) {
             let Some(transaction) = self.clients.spanning(wall_ms) else { return };
             self.record(&transaction);
@@ -283,7 +281,7 @@ impl World {
     /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
     pub(crate) fn crash_point(&mut self, at: usize, step: Step) -> bool {
         let Plan::CrashInPipeline(planned) = *self.scenario.inner_plan() else { return false };
-        let is_open = self.crash_points.open_until_us.is_some_and(|until| self.now_us < until);
+        let is_open = self.crash_points.open_until_us.is_some_and(|until| self.queue.now_us() < until);
         if !is_open || at >= self.scenario.nodes + usize::from(self.scenario.has_epochs()) {
             self.crash_points.open_until_us = self.crash_points.open_until_us.filter(|_| is_open);
             return false;
@@ -293,8 +291,12 @@ impl World {
             return false;
         }
         self.crash_points.open_until_us = None;
-        let (incarnation, hit) = (self.node(at).incarnation, self.hit(planned.whom, at));
-        self.trace.event(self.now_us, at, TraceEvent::Fault(format!("planned crash of {hit:?} at {step:?}")));
+        let (incarnation, hit) = (self.nodes.node(at).incarnation, self.hit(planned.whom, at));
+        self.trace.event(
+            self.queue.now_us(),
+            at,
+            TraceEvent::Fault(format!("planned crash of {hit:?} at {step:?}")),
+        );
         for (down, node) in (DOWN..).step_by(DOWN_STEP).zip(&hit) {
             self.inject(SimFault::crash(*node), down);
         }
@@ -305,7 +307,7 @@ impl World {
         }
         self.crash_points.crashed = Some(Crashed { node: at, step, hit });
         self.apply_faults();
-        self.node(at).incarnation != incarnation
+        self.nodes.node(at).incarnation != incarnation
     }
 
     /// Like `crash_point`, for a message that is about to be sent or, with `is_received`, received.

@@ -40,17 +40,17 @@ impl World {
     /// Asks lost validators to rejoin and, until the faults end, may lose a disk or forge an envelope.
     pub(crate) fn epoch_tick(&mut self) {
         let pause = self.random.within(PAUSE_US);
-        self.schedule(pause, SimEvent::EpochTick);
+        self.queue.schedule(pause, SimEvent::EpochTick);
         for at in self.honest().collect::<Vec<_>>() {
             for group in self.live_groups() {
-                if self.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
+                if self.nodes.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
                     self.check_really_lost(at, group);
                     self.schedule_replica(500, at, group, ReplicaEvent::Rejoin);
                 }
             }
         }
         let is_random = matches!(*self.scenario.inner_plan(), Plan::Drawn | Plan::Pruning(_));
-        if is_random && self.healed_us.is_none() && !self.is_settling {
+        if is_random && !self.progress.is_healed() && !self.progress.is_settling() {
             self.forge_retired_envelope();
             if self.random.chance(LOSS_PERCENT) && self.tolerates_loss() {
                 self.draw_victim().into_iter().for_each(|at| self.lose_disk(at));
@@ -132,12 +132,16 @@ impl World {
     /// take effect after another loss.
     fn draw_victim(&mut self) -> Option<usize> {
         let directory = Arc::clone(&self.directory);
-        let drawn =
-            self.random.pick(&directory.nodes(GroupId::ROOT)).and_then(|node| self.index_of(&node))?;
+        let drawn = self
+            .random
+            .pick(&directory.nodes(GroupId::ROOT))
+            .and_then(|node| self.identities.index_of(&node))?;
         let at = self.epoch_faults.last_victim.filter(|_| self.random.chance(50)).unwrap_or(drawn);
         let joins = |group| {
-            let mut own =
-                directory.roster().members(group).filter(|it| Some(&it.validator.node) == self.ids.get(at));
+            let mut own = directory
+                .roster()
+                .members(group)
+                .filter(|it| Some(it.validator.node) == self.identities.id(at));
             own.any(|it| {
                 directory.record(group).is_some_and(|record| record.terms.log_of(&it.validator.key).is_none())
             })
@@ -153,19 +157,19 @@ impl World {
         // Without a marker only screening protects the first epoch, and it may miss a signature.
         let kind = self.random.below(if self.has_left_first_epoch() { 3 } else { 2 });
         let what = if kind == 0 { "its disk is lost" } else { "it is restored from a backup of its keys" };
-        self.trace.event(self.now_us, at, TraceEvent::Fault(what.into()));
+        self.trace.event(self.queue.now_us(), at, TraceEvent::Fault(what.into()));
         let down = self.random.within(DOWN_US);
         self.inject(SimFault::crash(at), down);
         self.apply_faults();
-        self.node(at).staged.clear();
+        self.nodes.node(at).staged.clear();
         for group in self.groups_of(at) {
-            let current = self.hosted(at, group).disk.marker();
+            let current = self.nodes.hosted(at, group).disk.marker();
             let marker = match kind {
                 0 => current,
                 1 => current.map(|seq| self.random.below(seq)),
                 _ => None,
             };
-            let hosted = self.hosted(at, group);
+            let hosted = self.nodes.hosted(at, group);
             // A member may have sent messages that bind it to nothing and need no record, such as Raft's pre-votes.
             let has_recorded = current.is_some() || !hosted.disk.records().is_empty();
             hosted.disk.erase(marker);
@@ -190,7 +194,7 @@ impl World {
             Contents { destination, first: channel.consumed, consumed: 0, messages: vec![vec![0xff]] };
         let envelope = self.seal_with_keys_of(source, retired, contents)?;
         // Nodes that have not seen the upgrade accept envelopes only from the source's first members.
-        let from = self.index_of(&self.directory.epoch(source, first)?.members.first()?.node)?;
+        let from = self.identities.index_of(&self.directory.epoch(source, first)?.members.first()?.node)?;
         let bytes = Message::Envelope(Arc::new(envelope)).bytes();
         let packet = Packet { from, group: destination, delivery: Delivery::OneWay, bytes };
         (0..self.scenario.all_nodes()).for_each(|to| self.transmit(to, 0, &packet));
@@ -204,7 +208,7 @@ impl World {
         let outcome = Outcome { outbox_root: merkle_list::root(&leaves), ..closing.clone() };
         let members = (0..).map(ValidatorIndex).zip(&self.directory.epoch(group, epoch)?.members);
         let shares = members.filter_map(|(index, member)| {
-            let key = self.secret_key(member)?;
+            let key = self.identities.secret_key(member)?;
             Some((index, SealShare::sign(outcome.clone(), index, key).signature))
         });
         let signatures = QuorumSignatures::collect(shares);

@@ -155,14 +155,14 @@ impl World {
     /// Activates a fault for `duration_us`. The caller then calls `apply_faults` if it affects processes or connections.
     pub(crate) fn inject(&mut self, fault: SimFault, duration_us: u64) {
         let id = self.faults.begin(fault);
-        self.schedule(duration_us, SimEvent::EndFault(id));
+        self.queue.schedule(duration_us, SimEvent::EndFault(id));
     }
 
     /// Like `inject`, but also records the fault in the trace.
     pub(crate) fn inject_traced(&mut self, fault: SimFault, duration_us: u64) {
         let text =
             if let SimFault::Shared(fault) = &fault { fault.to_string() } else { format!("{fault:?}") };
-        self.trace.event(self.now_us, 0, TraceEvent::Fault(format!("{text} for {duration_us} us")));
+        self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault(format!("{text} for {duration_us} us")));
         self.inject(fault, duration_us);
     }
 }

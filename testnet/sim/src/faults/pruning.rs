@@ -56,7 +56,7 @@ pub(crate) enum PruningEvent {
 
 impl World {
     pub(crate) fn begin_pruning(&mut self) {
-        self.schedule(1_000_000, SimEvent::Pruning(PruningEvent::Prune));
+        self.queue.schedule(1_000_000, SimEvent::Pruning(PruningEvent::Prune));
         // Disasters take the place of these faults.
         if self.scenario.recovers() {
             return;
@@ -67,7 +67,7 @@ impl World {
             (PruningEvent::Wipe, 35_000_000..=65_000_000),
         ] {
             let after = self.random.within(range);
-            self.schedule(after, SimEvent::Pruning(event));
+            self.queue.schedule(after, SimEvent::Pruning(event));
         }
     }
 
@@ -76,8 +76,8 @@ impl World {
     pub(crate) fn settle(&mut self) {
         self.faults.end_all();
         self.apply_faults();
-        self.is_settling = true;
-        self.pruning_event(PruningEvent::Settle { deadline_us: self.now_us + CATCH_UP_US });
+        self.progress.settle();
+        self.pruning_event(PruningEvent::Settle { deadline_us: self.queue.now_us() + CATCH_UP_US });
     }
 
     pub(crate) fn pruning_event(&mut self, event: PruningEvent) {
@@ -106,43 +106,42 @@ impl World {
             |at: usize, group| Some(self.nodes.get(at)?.groups.get(&group)?.disk.durable_sealed_tip());
         let has_copy = |group| {
             self.honest().any(|other| {
-                other != at && sealed(other, group) >= sealed(at, group).max(Some(self.newest_on(at, group)))
+                other != at
+                    && sealed(other, group) >= sealed(at, group).max(Some(self.nodes.newest_on(at, group)))
             })
         };
         if !self.groups_of(at).into_iter().all(has_copy) {
-            if !self.is_settling {
-                self.schedule(20_000, SimEvent::Pruning(PruningEvent::Wipe));
+            if !self.progress.is_settling() {
+                self.queue.schedule(20_000, SimEvent::Pruning(PruningEvent::Wipe));
             }
             return;
         }
-        self.trace.event(self.now_us, at, TraceEvent::Fault("its ledgers are deleted".into()));
+        self.trace.event(self.queue.now_us(), at, TraceEvent::Fault("its ledgers are deleted".into()));
         self.inject(SimFault::crash(at), 200_000);
         self.apply_faults();
-        self.node(at).staged.clear();
-        self.node(at)
+        self.nodes.node(at).staged.clear();
+        self.nodes
+            .node(at)
             .groups
             .values_mut()
             .for_each(|hosted| hosted.disk.replace_ledger(MemoryStore::default()));
     }
 
-    /// The height up to which a node's consensus log relies on its ledger.
-    fn newest_on(&self, at: usize, group: GroupId) -> u64 {
-        self.nodes.get(at).and_then(|node| node.groups.get(&group)).map_or(0, |hosted| hosted.disk.stable)
-    }
-
     /// Prunes one running node as far as the rule allows, and sometimes crashes it right afterwards.
     fn prune(&mut self, at: usize) {
         let after = self.random.within(PRUNE_EVERY_US) / self.scenario.all_nodes() as u64;
-        self.schedule(after, SimEvent::Pruning(PruningEvent::Prune));
+        self.queue.schedule(after, SimEvent::Pruning(PruningEvent::Prune));
         for group in self.groups_of(at) {
-            let Some(limit) = self.sync_process(at).map(|sync| sync.server.max_floor(group)) else { return };
-            let store = self.hosted(at, group).disk.store.clone();
+            let Some(limit) = self.nodes.sync_process(at).map(|sync| sync.server.max_floor(group)) else {
+                return;
+            };
+            let store = self.nodes.hosted(at, group).disk.store.clone();
             let plan = self.prune_plan(at, &store, group);
             let floor = plan.floor.min(limit);
-            self.pruned_blocks += floor.saturating_sub(store.floor());
-            self.hosted(at, group).disk.prune(floor, &plan.pinned);
+            self.tally.pruned_blocks += floor.saturating_sub(store.floor());
+            self.nodes.hosted(at, group).disk.prune(floor, &plan.pinned);
         }
-        if !self.is_settling && !self.scenario.recovers() && self.random.chance(4) {
+        if !self.progress.is_settling() && !self.scenario.recovers() && self.random.chance(4) {
             self.inject_traced(SimFault::crash(at), 50_000);
             self.apply_faults();
         }
@@ -193,15 +192,15 @@ impl World {
 
     fn check_settled(&mut self, deadline_us: u64) {
         let Some((at, group)) = self.lagging_replica() else { return self.heal() };
-        let verdict = ensure(Promise::Liveness, self.now_us < deadline_us, || {
+        let verdict = ensure(Promise::Liveness, self.queue.now_us() < deadline_us, || {
             format!(
                 "node {at} has not caught up {} s after all faults ended{}",
                 CATCH_UP_US / 1_000_000,
                 self.describe_epochs()
             )
         });
-        self.done = verdict.is_err();
+        self.progress.finish_if(verdict.is_err());
         self.record_group_result(group, verdict);
-        self.schedule(200_000, SimEvent::Pruning(PruningEvent::Settle { deadline_us }));
+        self.queue.schedule(200_000, SimEvent::Pruning(PruningEvent::Settle { deadline_us }));
     }
 }

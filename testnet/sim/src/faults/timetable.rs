@@ -12,9 +12,8 @@ use std::time::Duration;
 use witan_checks::faults::{Fault, Span};
 use witan_checks::micros;
 use witan_checks::timeline::{Load, Note, Sample, Standing, Timed};
-use witan_consensus::engine::Tick;
+use witan_replica::GroupStatus;
 use witan_replica::attack::Attack;
-use witan_replica::{GroupStatus, Now};
 use witan_types::GroupId;
 use witan_types::genesis::Parameters;
 
@@ -108,30 +107,34 @@ impl Scenario {
     pub(crate) fn file(&self) -> Option<&str> {
         self.timetable().map(|timetable| timetable.file.as_str())
     }
+
+    /// Whether the run continues after a violation, because the timetable expects a fork.
+    pub(crate) fn expects_fork(&self) -> bool {
+        self.timetable().is_some_and(|timetable| timetable.forks)
+    }
+
+    fn timed(&self, index: usize) -> Option<Timed> {
+        self.timetable()?.faults.get(index).cloned()
+    }
 }
 
 impl World {
-    /// Whether the run continues after a violation, because the timetable expects a fork.
-    pub(crate) fn expects_fork(&self) -> bool {
-        self.scenario.timetable().is_some_and(|timetable| timetable.forks)
-    }
-
     pub(crate) fn begin_timetable(&mut self, timetable: &Timetable) {
         let at = |time: Duration| CONNECT_US.saturating_add(micros(time));
         if timetable.load.is_some() {
-            self.schedule(CONNECT_US / 2, SimEvent::ClientTick);
+            self.queue.schedule(CONNECT_US / 2, SimEvent::ClientTick);
         }
         // Insertion order breaks ties: samples first, then fault ends, then fault starts.
         for look in &timetable.looks {
-            self.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
+            self.queue.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
         }
         for (index, timed) in timetable.faults.iter().enumerate() {
-            self.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(index)));
+            self.queue.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(index)));
         }
         for (index, timed) in timetable.faults.iter().enumerate() {
-            self.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(index)));
+            self.queue.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(index)));
         }
-        self.schedule(at(timetable.lasts), SimEvent::Heal);
+        self.queue.schedule(at(timetable.lasts), SimEvent::Heal);
     }
 
     pub(crate) fn timetable_event(&mut self, moment: TimetableEvent) {
@@ -154,18 +157,14 @@ impl World {
 
     /// Attributes the last sampling interval to the first shard's leader.
     pub(crate) fn count_leading_time(&mut self) {
-        let is_measured = self.scenario.timetable().is_some() && self.healed_us.is_none();
+        let is_measured = self.scenario.timetable().is_some() && !self.progress.is_healed();
         if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
             *self.course.led.entry(leader).or_default() += Duration::from_micros(CHECK_INTERVAL_US);
         }
     }
 
-    fn timed(&self, index: usize) -> Option<Timed> {
-        self.scenario.timetable()?.faults.get(index).cloned()
-    }
-
     fn start_timed(&mut self, index: usize) {
-        let Some(Timed { fault, .. }) = self.timed(index) else { return };
+        let Some(Timed { fault, .. }) = self.scenario.timed(index) else { return };
         // A link fault resolves its leader per message, so it stays unresolved here.
         let is_link = matches!(fault, Fault::Link { .. });
         let leader = |group| self.leader(group).and_then(|at| u16::try_from(at).ok());
@@ -197,7 +196,7 @@ impl World {
                 let rewriters = self.scenario.rewriters(at, *behaviour, &self.genesis);
                 self.attackers.set_rewriters(at, rewriters);
                 if *behaviour == Attack::Forget {
-                    self.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
+                    self.queue.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
                 }
             }
             _ => {
@@ -216,7 +215,7 @@ impl World {
     }
 
     fn end_timed(&mut self, index: usize) {
-        let Some(Timed { fault, .. }) = self.timed(index) else { return };
+        let Some(Timed { fault, .. }) = self.scenario.timed(index) else { return };
         if self.course.waiting.remove(&index) {
             self.course.unbegun.push(fault.to_string());
             return;
@@ -238,8 +237,8 @@ impl World {
     }
 
     fn log_timeline(&mut self, text: String) {
-        self.trace.event(self.now_us, 0, TraceEvent::Fault(text.clone()));
-        let at = Span(Duration::from_millis(self.now_us.saturating_sub(CONNECT_US) / 1_000));
+        self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault(text.clone()));
+        let at = Span(Duration::from_millis(self.queue.now_us().saturating_sub(CONNECT_US) / 1_000));
         self.course.notes.push(Note { at, text });
     }
 
@@ -254,24 +253,18 @@ impl World {
         true
     }
 
-    /// Returns a replica's status, if its node is running.
-    pub(crate) fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
-        let replica = self.nodes.get(at)?.replica(group)?;
-        Some(replica.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
-    }
-
     /// Whether a node considers itself the leader of a group.
     pub(crate) fn leads(&self, at: usize, group: GroupId) -> bool {
-        self.status(at, group).and_then(|status| self.leader_in(&status)) == Some(self.home(at))
+        self.nodes.status(at, group).and_then(|status| self.leader_in(&status)) == Some(self.home(at))
     }
 
     fn leader_in(&self, status: &GroupStatus) -> Option<usize> {
-        self.index_of(&status.epoch.members.get(status.consensus.as_ref()?.leader?.at())?.node)
+        self.identities.index_of(&status.epoch.members.get(status.consensus.as_ref()?.leader?.at())?.node)
     }
 
     /// Returns a group's leader according to the validator with the highest view among those that know one.
     fn leader(&self, group: GroupId) -> Option<usize> {
-        let statuses = (0..self.scenario.nodes).filter_map(|at| self.status(at, group));
+        let statuses = (0..self.scenario.nodes).filter_map(|at| self.nodes.status(at, group));
         let led = statuses
             .filter_map(|it| Some(((it.epoch.epoch, it.consensus.as_ref()?.view), self.leader_in(&it)?)));
         led.max_by_key(|(view, _)| *view).map(|(_, leader)| leader)
@@ -282,12 +275,12 @@ impl World {
         let mut standings = Vec::new();
         for at in 0..self.scenario.nodes {
             for group in self.groups_of(at) {
-                let Some(status) = self.status(at, group) else { continue };
+                let Some(status) = self.nodes.status(at, group) else { continue };
                 let node = u16::try_from(at).unwrap_or(u16::MAX);
                 standings.push(Standing { node, group, height: status.tip.height });
             }
         }
-        let at = Span(Duration::from_millis(self.now_us.saturating_sub(CONNECT_US) / 1_000));
+        let at = Span(Duration::from_millis(self.queue.now_us().saturating_sub(CONNECT_US) / 1_000));
         Sample { at, standings }
     }
 }

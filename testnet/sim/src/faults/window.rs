@@ -9,7 +9,8 @@ use crate::world::World;
 use std::ops::RangeInclusive;
 use witan_consensus::pbft::Pbft;
 use witan_ledger::LedgerError;
-use witan_replica::{Now, Open, Opened, Replica};
+use witan_replica::attack::{Custom, open_custom};
+use witan_replica::{Credentials, Now, Open, Opened};
 use witan_types::EngineKind;
 
 /// One seed in this many has a small window.
@@ -36,17 +37,18 @@ impl Scenario {
     pub(crate) fn open_with_window(
         &self,
         open: Open<'_, SharedStore>,
+        credentials: Credentials,
         now: Now,
         size: usize,
     ) -> Result<Opened, LedgerError> {
-        let (replica, verifier, effects) = Replica::open_from(open, now, |setup, records| {
+        let start = |setup, records| {
             #[cfg(feature = "planted-faults")]
             if let Some(crate::RuleFault::Pbft(fault)) = self.rule_fault {
                 return Pbft::open_with_window_and_fault(setup, records, size, fault);
             }
             Pbft::open_with_window(setup, records, size)
-        })?;
-        Ok((Box::new(replica), verifier, effects))
+        };
+        open_custom(open, Custom { credentials, start }, now)
     }
 }
 

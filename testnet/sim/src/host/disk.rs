@@ -350,6 +350,7 @@ impl Disk {
         }
         if self.loses_log() {
             self.lose_log();
+            self.head = None;
         }
         // The old store can be replaced, because its only reader died with the process.
         self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
@@ -391,7 +392,8 @@ impl Disk {
         self.behaviour == Disks::LoseLog
     }
 
-    fn store_head(&mut self, head: LogHead, stable: Option<Height>) {
+    /// Makes a head durable.
+    pub(super) fn store_head(&mut self, head: LogHead, stable: Option<Height>) {
         // A deletion may come late, but a height that a recovery has lowered is stored with its head.
         self.stable = stable.map_or(self.stable, |stable| stable.min(self.stable));
         self.stored_logs.extend([head.id, head.successor()]);

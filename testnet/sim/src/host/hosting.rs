@@ -26,7 +26,7 @@ impl World {
         let shards = directory.shards().filter(|group| follows_all || directory.hosts(*group).contains(&id));
         // A shard that a recovery has dropped is not opened, so it must stay dormant until its number is reused.
         let shards: Vec<GroupId> = shards.filter(|group| self.directory.group(*group).is_some()).collect();
-        let node = self.node(at);
+        let node = self.nodes.node(at);
         node.dormant.append(&mut node.groups);
         node.groups.extend(
             shards.into_iter().chain([GroupId::ROOT]).filter_map(|group| node.dormant.remove_entry(&group)),
@@ -39,9 +39,9 @@ impl World {
         for group in directory.shards() {
             let is_followed = group.0 > self.scenario.shards && self.follows_all(at, &directory);
             if (is_followed || directory.hosts(group).contains(&id))
-                && let Some(hosted) = self.node(at).dormant.remove(&group)
+                && let Some(hosted) = self.nodes.node(at).dormant.remove(&group)
             {
-                self.node(at).groups.insert(group, hosted);
+                self.nodes.node(at).groups.insert(group, hosted);
                 self.add_to_state_sync(at, group);
                 self.reopen(at, group);
             }
@@ -50,19 +50,10 @@ impl World {
 
     /// Passes transactions to a node that hosts their group.
     pub(super) fn forward(&mut self, group: GroupId, mut list: Vec<IdentifiedTransaction>) {
-        list.retain(|it| it.transaction.expires_at_ms > self.wall_ms());
-        let hosts = self.hosts_of(group);
+        list.retain(|it| it.transaction.expires_at_ms > self.queue.wall_ms());
+        let hosts = self.nodes.hosts_of(group);
         if let Some(at) = self.random.pick(&hosts).filter(|_| !list.is_empty()) {
             self.schedule_replica(FORWARD_US, at, group, ReplicaEvent::Load(list));
-        }
-    }
-
-    /// Closes a replica, and cancels its rewind. It asks again when it reopens.
-    pub(super) fn close(&mut self, at: usize, group: GroupId) {
-        if let Some(process) = &mut self.node(at).process {
-            process.host.remove_group(group);
-            process.timers.retain(|(of, _), _| *of != group);
-            process.rewinds.remove(&group);
         }
     }
 
@@ -78,7 +69,7 @@ impl World {
     /// Reports a peer's release in the scenarios in which that matters: branches can differ, members are polled, or votes are collected.
     pub(crate) fn identify(&mut self, at: usize, group: GroupId, peer: witan_types::NodeId) {
         let collects = self.scenario.nodes >= LARGE_GROUP
-            && [Some(self.home(at)), self.index_of(&peer)]
+            && [Some(self.home(at)), self.identities.index_of(&peer)]
                 .into_iter()
                 .flatten()
                 .all(|node| !self.is_old_release(node));
@@ -89,15 +80,15 @@ impl World {
 
     /// Whether a node of a large network collects no votes. With every third seed, two nodes do not.
     fn is_old_release(&self, node: usize) -> bool {
-        self.is_unprotected() || (self.scenario.seed.is_multiple_of(3) && (1..=2).contains(&node))
+        self.scenario.is_unprotected() || (self.scenario.seed.is_multiple_of(3) && (1..=2).contains(&node))
     }
 
     /// Closes a replica to drop its blocks above `kept`, or all of them.
     pub(super) fn begin_rewind(&mut self, at: usize, group: GroupId, kept: Option<Height>) {
         assert!(self.scenario.recovers(), "node {at} rewinds group {group} to {kept:?} without a recovery");
         self.note(format!("node {at} rewinds group {group} to {kept:?}"));
-        self.close(at, group);
-        if let Some(process) = &mut self.node(at).process {
+        self.nodes.close(at, group);
+        if let Some(process) = &mut self.nodes.node(at).process {
             process.rewinds.insert(group, kept);
         }
         self.schedule_replica(0, at, group, ReplicaEvent::Rewinding { was_idle: false });
@@ -105,8 +96,8 @@ impl World {
 
     /// Rewinds and reopens a closed replica, once its writes are durable and their reports delivered.
     pub(crate) fn continue_rewind(&mut self, at: usize, group: GroupId, was_idle: bool) {
-        let is_idle = self.hosted(at, group).disk.is_idle();
-        let Some(process) = self.node(at).process.as_mut().filter(|it| it.rewinds.contains_key(&group))
+        let is_idle = self.nodes.hosted(at, group).disk.is_idle();
+        let Some(process) = self.nodes.node(at).process.as_mut().filter(|it| it.rewinds.contains_key(&group))
         else {
             return;
         };
@@ -117,7 +108,7 @@ impl World {
         if let Some(sync) = process.sync.as_mut().filter(|_| kept.is_none()) {
             sync.server.forget(group);
         }
-        let disk = &mut self.hosted(at, group).disk;
+        let disk = &mut self.nodes.hosted(at, group).disk;
         let mut ledger = disk.store.copy();
         match kept {
             Some(height) if ledger.sealed_tip() > height => {}

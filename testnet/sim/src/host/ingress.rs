@@ -1,6 +1,8 @@
 //! The verification of a node's incoming messages. In runs with [`Overload`], they first wait in the real node's
 //! queue, and each signature takes CPU time.
 
+use super::node::Nodes;
+use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
 use crate::workload::overload::Overload;
 use crate::world::{Delivery, NodeEvent, Packet, World};
@@ -48,39 +50,43 @@ impl Ingress {
     }
 }
 
-impl World {
+impl Scenario {
     pub(crate) fn overload(&self) -> Option<Overload> {
-        if let Plan::Overload(overload) = self.scenario.inner_plan() { Some(*overload) } else { None }
+        if let Plan::Overload(overload) = self.inner_plan() { Some(*overload) } else { None }
     }
 
     /// Whether nodes behave as release 0.1.1 did.
     pub(crate) fn is_unprotected(&self) -> bool {
         self.overload().is_some_and(|overload| overload.is_unprotected)
     }
+}
 
+impl Nodes {
     fn ingress(&mut self, at: usize) -> Option<&mut Ingress> {
         Some(&mut self.node(at).process.as_mut()?.ingress)
     }
+}
 
+impl World {
     /// Handles a message that has reached a node.
     pub(crate) fn receive(&mut self, at: usize, packet: Packet) {
-        let Some(sender) = self.ids.get(packet.from).copied() else { return };
-        if self.overload().is_none() {
+        let Some(sender) = self.identities.id(packet.from) else { return };
+        if self.scenario.overload().is_none() {
             let (verified, _) = self.verify(at, sender, packet);
             return self.deliver_verified(at, verified);
         }
         // A number of its own keeps the queue from dropping a copy.
-        let tag = if self.is_unprotected() { self.next_id() } else { packet.group.0.into() };
+        let tag = if self.scenario.is_unprotected() { self.queue.next_id() } else { packet.group.0.into() };
         let frame = [&tag.to_le_bytes()[..], &packet.bytes].concat();
-        self.ingress(at).map(|ingress| ingress.queue.put(Queued { sender, packet, frame }));
+        self.nodes.ingress(at).map(|ingress| ingress.queue.put(Queued { sender, packet, frame }));
         self.start_turns(at);
     }
 
     /// Gives each idle thread a turn, and schedules its end.
     fn start_turns(&mut self, at: usize) -> Option<()> {
-        let overload = self.overload()?;
+        let overload = self.scenario.overload()?;
         for size in [Size::Small, Size::Large] {
-            let ingress = self.ingress(at)?;
+            let ingress = self.nodes.ingress(at)?;
             if ingress.thread(size).is_some() || !ingress.queue.is_ready(size) {
                 continue;
             }
@@ -90,8 +96,9 @@ impl World {
                 results.extend(verified);
                 signatures += if overload.is_unprotected { counts.presented } else { counts.verified };
             }
-            *self.ingress(at)?.thread(size) = Some((turn, results));
-            let takes = self.machines.occupy(self.now_us, self.home(at), signatures * overload.signature_ns);
+            *self.nodes.ingress(at)?.thread(size) = Some((turn, results));
+            let takes =
+                self.machines.occupy(self.queue.now_us(), self.home(at), signatures * overload.signature_ns);
             self.schedule_node(takes, at, NodeEvent::Verified(size));
         }
         Some(())
@@ -99,7 +106,7 @@ impl World {
 
     /// Delivers the results of a thread's turn.
     pub(crate) fn end_turn(&mut self, at: usize, size: Size) {
-        let Some(ingress) = self.ingress(at) else { return };
+        let Some(ingress) = self.nodes.ingress(at) else { return };
         let Some((turn, results)) = ingress.thread(size).take() else { return };
         ingress.queue.finish(&turn);
         self.deliver_verified(at, results);
@@ -108,9 +115,9 @@ impl World {
 
     /// Verifies a packet if it is needed, after the messages that it releases. Also returns the signatures involved.
     fn verify(&mut self, at: usize, sender: NodeId, packet: Packet) -> (Vec<Verified>, SignatureCounts) {
-        let is_triaged = packet.delivery == Delivery::OneWay && !self.is_unprotected();
+        let is_triaged = packet.delivery == Delivery::OneWay && !self.scenario.is_unprotected();
         let process =
-            self.node(at).process.as_ref().filter(|process| process.host.group(packet.group).is_some());
+            self.nodes.node(at).process.as_ref().filter(|process| process.host.group(packet.group).is_some());
         let Some(verifier) = process.and_then(|process| process.verifiers.get(&packet.group)) else {
             return Default::default();
         };

@@ -29,11 +29,11 @@ impl World {
     /// Starts the next sync or write, unless the writer is busy.
     pub(crate) fn write_ledgers(&mut self, at: usize) {
         let (now, lags) =
-            (Tick(Duration::from_micros(self.now_us)), self.faults.has_ledger_lag(self.home(at)));
+            (Tick(Duration::from_micros(self.queue.now_us())), self.faults.has_ledger_lag(self.home(at)));
         // Sync eagerly with a small PBFT window, which would otherwise stall on every sync, not only on a lagging
         // ledger's.
         let is_eager = self.scenario.small_window().is_some();
-        let Node { ledger_writer: writer, groups, .. } = self.node(at);
+        let Node { ledger_writer: writer, groups, .. } = self.nodes.node(at);
         if writer.is_busy {
             return;
         }
@@ -76,7 +76,7 @@ impl World {
         if self.crash_point(at, during) {
             return;
         }
-        let Node { ledger_writer: writer, groups, .. } = self.node(at);
+        let Node { ledger_writer: writer, groups, .. } = self.nodes.node(at);
         let mut done = Vec::new();
         for (group, hosted) in groups {
             if work == WriterEvent::LedgerWritten {
@@ -93,15 +93,15 @@ impl World {
         if self.crash_point(at, after) {
             return;
         }
-        self.node(at).ledger_writer.is_busy = false;
+        self.nodes.node(at).ledger_writer.is_busy = false;
         done.into_iter().for_each(|(group, event)| self.schedule_report(at, group, event));
         self.write_ledgers(at);
     }
 
     /// Schedules a report to the replica, after all earlier reports.
     fn schedule_report(&mut self, at: usize, group: GroupId, event: ReplicaEvent) {
-        let (now_us, takes) = (self.now_us, self.random.within(self.delays.notification.clone()));
-        let writer = &mut self.node(at).ledger_writer;
+        let (now_us, takes) = (self.queue.now_us(), self.random.within(self.delays.notification.clone()));
+        let writer = &mut self.nodes.node(at).ledger_writer;
         writer.last_report_us = writer.last_report_us.max(now_us.saturating_add(takes));
         let after = writer.last_report_us.saturating_sub(now_us);
         self.schedule_replica(after, at, group, event);

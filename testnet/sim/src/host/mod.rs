@@ -12,23 +12,17 @@ pub(crate) mod signer;
 pub(crate) mod state_sync;
 
 use crate::checkers::{CheckResult, Durability, Order, Promise, WriteAhead, ensure};
-#[cfg(feature = "planted-faults")]
-use crate::engines::{open_with_fault, open_with_ledger_fault, open_with_replica_fault};
 use crate::faults::crash_points::Step;
 use crate::report::trace::TraceEvent;
 use crate::scenario::{Disks, Relays};
 use crate::world::{Delivery, Packet, ReplicaEvent, World};
-use disk::SharedStore;
 use node::Process;
 use std::sync::Arc;
 use std::time::Duration;
-use witan_ledger::{Directory, LedgerError, Store as _};
+use witan_ledger::{Directory, Store as _};
 use witan_replica::host::{Action, Host, LogWrite};
-use witan_replica::{
-    Event, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group,
-    open_group_screened,
-};
-use witan_types::{Envelope, Epoch, GroupId, Outcome, Seal, TxId, ValidatorIndex};
+use witan_replica::{Event, Identity, LedgerWrite, Notice, Now, Open, Relay, Timer, WriteSeq};
+use witan_types::{Envelope, Epoch, GroupId, Outcome, Seal, TxId};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -40,20 +34,20 @@ const RESHARD_US: u64 = 5_000;
 impl World {
     /// Starts a node's process from the state on its disks.
     pub(crate) fn start(&mut self, at: usize) {
-        self.trace.event(self.now_us, at, TraceEvent::Start);
-        let Some(id) = self.ids.get(at).copied() else { return };
+        self.trace.event(self.queue.now_us(), at, TraceEvent::Start);
+        let Some(id) = self.identities.id(at) else { return };
         let directory = match self.scenario.has_epochs() {
             true => {
-                let root = self.hosted(at, GroupId::ROOT).disk.store.clone();
+                let root = self.nodes.hosted(at, GroupId::ROOT).disk.store.clone();
                 Arc::new(Directory::read(&self.genesis, &root))
             }
             false => Arc::clone(&self.directory),
         };
         // A response may arrive after a restart or at the other twin, so each process has its own request IDs.
-        let host = Host::new(id, directory, self.next_id() << 32);
+        let host = Host::new(id, directory, self.queue.next_id() << 32);
         let (verifiers, timers, connections, rewinds) = Default::default();
-        self.node(at).process = Some(Process {
-            started_us: self.now_us,
+        self.nodes.node(at).process = Some(Process {
+            started_us: self.queue.now_us(),
             host,
             verifiers,
             timers,
@@ -83,7 +77,8 @@ impl World {
     pub(crate) fn reshard(&mut self, at: usize) {
         self.with_host(at, |host, now| host.retired().into_iter().for_each(|group| host.retire(now, group)));
         let recovers = self.scenario.recovers();
-        let Some(Process { host, verifiers, timers, connections, .. }) = &mut self.node(at).process else {
+        let Some(Process { host, verifiers, timers, connections, .. }) = &mut self.nodes.node(at).process
+        else {
             return;
         };
         verifiers.retain(|group, _| host.group(*group).is_some());
@@ -100,7 +95,7 @@ impl World {
                 return self.schedule_replica(RESHARD_US, at, GroupId::ROOT, ReplicaEvent::Reshard);
             }
             self.open(at, group);
-            for peer in peers.iter().filter_map(|peer| self.ids.get(*peer).copied()).collect::<Vec<_>>() {
+            for peer in peers.iter().filter_map(|peer| self.identities.id(*peer)).collect::<Vec<_>>() {
                 self.identify(at, group, peer);
                 self.step(at, group, Event::PeerUp(peer));
             }
@@ -109,13 +104,10 @@ impl World {
 
     /// Opens the node's replica of one group.
     fn open(&mut self, at: usize, group: GroupId) {
-        let Some(id) = self.ids.get(at).copied() else { return };
+        let Some(id) = self.identities.id(at) else { return };
         let now = self.clocks(at);
-        let home = self.home(at);
-        let place = self.scenario.validator_index(group, home).map(ValidatorIndex);
-        let validator = place.map(|place| (place, self.as_held(&self.scenario.validator_key(home))));
         let (forgets, detects_loss) = (self.attackers.forgets(at), self.detects_lost_records(at));
-        let hosted = self.hosted(at, group);
+        let hosted = self.nodes.hosted(at, group);
         if forgets {
             hosted.disk.lose_log();
         }
@@ -129,16 +121,15 @@ impl World {
             "node {at} reports lost records of group {group}, but its log is intact"
         );
         hosted.opened_unmarked = hosted.disk.is_erased && hosted.disk.marker().is_none();
-        let validator = validator.filter(|_| lost.is_none());
         let epoch = store.block_header(store.sealed_tip()).map_or(Epoch(1), |header| header.epoch);
         let members = self.directory.epoch(group, epoch).map_or(0, |entry| entry.members.len());
         let base = self.checkers(group).epochs.base(epoch).unwrap_or(0);
         let has_proposers = Durability::at_restart(at, &store, base, members);
-        let credentials = self.scenario.has_epochs().then(|| self.credentials(at, group, lost));
+        let credentials = self.credentials(at, group, lost);
         let open = Open {
             genesis: &self.genesis,
             group,
-            identity: Identity { node: id, validator },
+            identity: Identity { node: id, validator: None },
             store,
             records,
             stable,
@@ -148,45 +139,19 @@ impl World {
             seed: self.scenario.seed,
             scheme: self.scenario.scheme,
         };
-        let opened = match credentials {
-            Some(credentials) => self.open_member(open, credentials, now),
-            None => self.open_replica(at, open, now),
-        };
-        let (replica, verifier, effects) = match opened {
+        let (replica, verifier, effects) = match self.scenario.open_member(open, credentials, now) {
             Ok(opened) => opened,
             Err(error) => return self.record_group_result(group, Durability::cannot_restart(at, &error)),
         };
         self.record_group_result(group, has_proposers);
-        if let Some(process) = &mut self.node(at).process {
+        if let Some(process) = &mut self.nodes.node(at).process {
             process.verifiers.insert(group, verifier);
         }
         self.with_host(at, |host, now| host.add_group(now, group, replica, effects));
         if self.scenario.has_epochs() {
             self.retarget_attacker(at, group);
-            self.step(at, group, Event::Upgradable(self.upgradable()));
+            self.step(at, group, Event::Upgradable(self.scenario.upgradable()));
         }
-    }
-
-    fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
-        if self.scenario.is_slow_leader(open.identity.node) {
-            return witan_replica::attack::open_slow_leader(open, now);
-        }
-        if let Some(size) = self.scenario.small_window() {
-            return self.scenario.open_with_window(open, now, size);
-        }
-        #[cfg(feature = "planted-faults")]
-        if let Some(fault) = self.scenario.rule_fault_of(open.group) {
-            return open_with_fault(open, now, fault);
-        }
-        #[cfg(feature = "planted-faults")]
-        if let Some(fault) = self.scenario.ledger_fault {
-            return open_with_ledger_fault(open, now, fault);
-        }
-        #[cfg(feature = "planted-faults")]
-        if let Some(fault) = self.scenario.replica_fault {
-            return open_with_replica_fault(open, now, fault);
-        }
-        if self.detects_lost_records(at) { open_group_screened(open, now) } else { open_group(open, now) }
     }
 
     /// Attackers and faulty disks skip lost-record detection, because their purpose is to vote without records.
@@ -200,11 +165,11 @@ impl World {
         at: usize,
         input: impl FnOnce(&mut Host<(usize, u64)>, Now) -> T,
     ) -> Option<T> {
-        let (now, incarnation) = (self.clocks(at), self.node(at).incarnation);
-        let host = &mut self.node(at).process.as_mut()?.host;
+        let (now, incarnation) = (self.clocks(at), self.nodes.node(at).incarnation);
+        let host = &mut self.nodes.node(at).process.as_mut()?.host;
         let result = input(host, now);
         for (group, action) in host.take_actions() {
-            if self.node(at).incarnation == incarnation {
+            if self.nodes.node(at).incarnation == incarnation {
                 self.perform(at, group, action);
             }
         }
@@ -225,7 +190,8 @@ impl World {
             Action::SetTimer(timer, after) => self.set_timer(at, group, timer, after),
             Action::Notify(notice) => self.notify(at, group, &notice),
             Action::Verify(verifier) => {
-                self.node(at)
+                self.nodes
+                    .node(at)
                     .process
                     .iter_mut()
                     .for_each(|it| drop(it.verifiers.insert(group, (*verifier).clone())));
@@ -234,7 +200,7 @@ impl World {
                 }
             }
             Action::Adopt(directory) => {
-                self.adopt_in_state_sync(at, &directory);
+                self.nodes.adopt_in_state_sync(at, &directory);
                 if self.scenario.reshards() || self.scenario.recovers() {
                     self.schedule_replica(RESHARD_US, at, group, ReplicaEvent::Reshard);
                 }
@@ -245,7 +211,11 @@ impl World {
             // The node has yet to open a new shard.
             Action::Forward(list) => list.into_iter().for_each(|tx| self.submit_to_owner(tx)),
             Action::Reported(report) => {
-                self.trace.event(self.now_us, at, TraceEvent::Fault(format!("group {group}: {report:?}")));
+                self.trace.event(
+                    self.queue.now_us(),
+                    at,
+                    TraceEvent::Fault(format!("group {group}: {report:?}")),
+                );
                 self.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
             }
             Action::Read(id, cut) => self.queue_answer(at, id, cut),
@@ -274,7 +244,7 @@ impl World {
             self.record_group_result(group, verdict);
         }
         if self.is_honest(at) {
-            self.batches += log.batches.len() as u64;
+            self.tally.batches += log.batches.len() as u64;
         }
         for (number, bytes) in log.batches.iter().chain(&log.records) {
             self.trace.number(*number);
@@ -283,8 +253,14 @@ impl World {
         if let (Disks::ReportEarly, Some((seq, _))) = (self.scenario.disks, log.records.last()) {
             self.schedule_replica(50, at, group, ReplicaEvent::Durable(*seq));
         }
-        let disk = &mut self.hosted(at, group).disk;
-        disk.write_head(log.head, log.truncate.map(|truncation| truncation.stable));
+        let disk = &mut self.nodes.hosted(at, group).disk;
+        let stable = log.truncate.map(|truncation| truncation.stable);
+        if self.scenario.has_epochs() {
+            disk.write_head(log.head, stable);
+        } else if let Some(head) = log.head {
+            // Only an epoch change depends on when a head becomes durable, so other runs spend no sync on it.
+            disk.store_head(*head, stable);
+        }
         disk.write_batches(log.batches, log.forget_batches);
         disk.write_log(log.records, log.truncate);
         self.sync_log(at, group);
@@ -294,7 +270,7 @@ impl World {
     /// Screening is the last defence, which only a backup without a signing marker needs, and only in the first epoch.
     fn check_failed_screening(&mut self, at: usize, group: GroupId, height: u64) {
         let is_first_epoch = self.checkers(group).epochs.end_of_first().is_none_or(|last| height <= last);
-        let is_expected = is_first_epoch && self.hosted(at, group).opened_unmarked;
+        let is_expected = is_first_epoch && self.nodes.hosted(at, group).opened_unmarked;
         let promise = if self.scenario.has_epochs() { Promise::Epochs } else { Promise::NoPanic };
         let verdict = ensure(promise, is_expected, || {
             format!("node {at} passed the check for lost records, but failed screening at block {height}")
@@ -316,7 +292,7 @@ impl World {
             let packet = Packet { from: at, group: *to, delivery: Delivery::OneWay, bytes: relay.bytes() };
             self.send_to_all(nodes, &packet);
         }
-        if self.hosts(at, *to) {
+        if self.nodes.hosts(at, *to) {
             self.relay_locally(at, *to, envelope);
         }
     }
@@ -336,7 +312,7 @@ impl World {
     }
 
     fn sync_log(&mut self, at: usize, group: GroupId) {
-        if self.hosted(at, group).disk.start_log_sync() {
+        if self.nodes.hosted(at, group).disk.start_log_sync() {
             self.meter.work.log_syncs += 1;
             let takes = self.sync_time(at);
             self.schedule_replica(takes, at, group, ReplicaEvent::LogSynced);
@@ -351,7 +327,7 @@ impl World {
     }
 
     pub(crate) fn log_synced(&mut self, at: usize, group: GroupId) {
-        let content = self.hosted(at, group).disk.sync_content();
+        let content = self.nodes.hosted(at, group).disk.sync_content();
         if self.sync_crash_point(at, content, false) {
             return;
         }
@@ -379,16 +355,16 @@ impl World {
         if self.is_honest(at) {
             writes.iter().for_each(|(seq, write)| self.check_write(at, group, *seq, write));
         }
-        self.hosted(at, group).disk.queue_ledger_writes(writes);
+        self.nodes.hosted(at, group).disk.queue_ledger_writes(writes);
         self.write_ledgers(at);
     }
 
     fn check_write(&mut self, at: usize, group: GroupId, seq: WriteSeq, write: &LedgerWrite) {
-        let verdict = self.hosted(at, group).order.writes(seq);
+        let verdict = self.nodes.hosted(at, group).order.writes(seq);
         self.record_group_result(group, verdict);
         match write {
             LedgerWrite::Block(commit) if self.is_dropped(&commit.outcome) => {
-                let ascends = self.hosted(at, group).order.executes(commit.outcome.height);
+                let ascends = self.nodes.hosted(at, group).order.executes(commit.outcome.height);
                 let agrees = self.checkers(group).agreement.executed_dropped(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));
             }
@@ -400,13 +376,13 @@ impl World {
                 if self.scenario.reads() {
                     self.reads.checker.executed(commit, |key| self.ownership.serves(group, key));
                 }
-                let ascends = self.hosted(at, group).order.executes(commit.outcome.height);
+                let ascends = self.nodes.hosted(at, group).order.executes(commit.outcome.height);
                 let agrees = self.checkers(group).agreement.executed(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));
             }
             LedgerWrite::Seal(seal) => {
                 self.trace.number(seal.outcome.height);
-                let ascends = self.hosted(at, group).order.seals(seal.outcome.height);
+                let ascends = self.nodes.hosted(at, group).order.seals(seal.outcome.height);
                 let valid = self.check_seal(at, seal);
                 self.record_group_result(group, valid.and(ascends));
             }
@@ -429,10 +405,10 @@ impl World {
     }
 
     fn set_timer(&mut self, at: usize, group: GroupId, timer: Timer, after: Duration) {
-        let setting = self.next_id();
+        let setting = self.queue.next_id();
         let us = u64::try_from(after.as_micros()).unwrap_or(u64::MAX);
         self.trace.number(us);
-        if let Some(process) = &mut self.node(at).process {
+        if let Some(process) = &mut self.nodes.node(at).process {
             process.timers.insert((group, timer.clone()), setting);
         }
         self.schedule_replica(us, at, group, ReplicaEvent::Timer { timer, setting });
@@ -444,7 +420,7 @@ impl World {
             return;
         }
         let recovers = self.scenario.recovers();
-        let hosted = self.hosted(at, group);
+        let hosted = self.nodes.hosted(at, group);
         let durable = WriteAhead::check_notice(at, notice, &hosted.disk.store);
         let ascends = match notice {
             Notice::Committed(commit) => hosted.order.notifies_committed(commit.outcome.height),
@@ -472,14 +448,14 @@ impl World {
             let fair = chain.fairness.committed(commit.outcome.height, carried, &executed);
             self.record_group_result(group, once.and(fair));
             if recovers {
-                return self.recoveries.timeline.acknowledged(self.now_us, &commit.outcome);
+                return self.recoveries.timeline.acknowledged(self.queue.now_us(), &commit.outcome);
             }
             self.locking.committed(commit);
             self.overload.committed(commit);
             let stalled = self.faults.stalled();
             self.stall.committed(commit, stalled);
             for receipt in &commit.receipts {
-                let verdict = self.recorder.complete(self.now_us, self.conservation.issued, receipt);
+                let verdict = self.recorder.complete(self.queue.now_us(), self.conservation.issued, receipt);
                 self.record_group_result(group, verdict);
             }
             self.meter_commit(at, commit);

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use witan_ledger::Directory;
 use witan_ledger::snapshot::Part;
 use witan_replica::host::Host;
-use witan_replica::{Group, MessageVerifier, Timer};
+use witan_replica::{Group, GroupStatus, MessageVerifier, Now, Timer};
 use witan_types::{GroupId, Height};
 
 /// A node's groups, and its process while it is running.
@@ -81,5 +81,85 @@ impl Node {
             let survived = hosted.disk.crash(planned, random);
             hosted.write_ahead.synced(&survived, directory);
         }
+    }
+}
+
+/// All nodes of a run, by index: validators, then followers, then twins.
+#[derive(Debug)]
+pub(crate) struct Nodes(Vec<Node>);
+
+impl Nodes {
+    pub(crate) fn new(nodes: Vec<Node>) -> Nodes {
+        Nodes(nodes)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Node> {
+        self.0.iter()
+    }
+
+    pub(crate) fn get(&self, at: usize) -> Option<&Node> {
+        self.0.get(at)
+    }
+
+    pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut Node> {
+        self.0.get_mut(at)
+    }
+
+    /// The height up to which a node's consensus log relies on its ledger.
+    pub(crate) fn newest_on(&self, at: usize, group: GroupId) -> u64 {
+        self.0.get(at).and_then(|node| node.groups.get(&group)).map_or(0, |hosted| hosted.disk.stable)
+    }
+
+    /// Returns a replica's status, if its node is running.
+    pub(crate) fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
+        let replica = self.0.get(at)?.replica(group)?;
+        Some(replica.status(Now { tick: Default::default(), wall_ms: 0 }))
+    }
+
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "node indexes come from this world, which never removes a node"
+    )]
+    pub(crate) fn node(&mut self, at: usize) -> &mut Node {
+        &mut self.0[at]
+    }
+
+    /// Returns a node's state for a group that it hosts.
+    pub(crate) fn hosted(&mut self, at: usize, group: GroupId) -> &mut Hosted {
+        self.node(at).groups.get_mut(&group).expect("the node hosts this group")
+    }
+
+    /// Whether a node hosts a group.
+    pub(crate) fn hosts(&self, at: usize, group: GroupId) -> bool {
+        self.0.get(at).is_some_and(|node| node.groups.contains_key(&group))
+    }
+
+    /// Returns the nodes that host a group.
+    pub(crate) fn hosts_of(&self, group: GroupId) -> Vec<usize> {
+        (0..self.0.len()).filter(|at| self.hosts(*at, group)).collect()
+    }
+
+    pub(crate) fn is_outstanding(&mut self, at: usize, request: u64) -> bool {
+        self.node(at)
+            .process
+            .as_ref()
+            .is_some_and(|process| process.host.requests().any(|(id, _)| id == request))
+    }
+
+    /// Closes a replica, and cancels its rewind. It asks again when it reopens.
+    pub(crate) fn close(&mut self, at: usize, group: GroupId) {
+        if let Some(process) = &mut self.node(at).process {
+            process.host.remove_group(group);
+            process.timers.retain(|(of, _), _| *of != group);
+            process.rewinds.remove(&group);
+        }
+    }
+
+    pub(crate) fn disk(&self, at: usize, group: GroupId) -> Option<&Disk> {
+        Some(&self.0.get(at)?.groups.get(&group)?.disk)
     }
 }

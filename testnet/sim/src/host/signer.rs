@@ -78,12 +78,14 @@ impl Signers {
     }
 }
 
-impl World {
+impl Scenario {
     /// Returns a validator key as a node holds it.
     pub(super) fn as_held(&self, key: &SecretKey) -> SecretKey {
-        if self.scenario.has_signers() { SecretKey::remote(key.public()) } else { key.clone() }
+        if self.has_signers() { SecretKey::remote(key.public()) } else { key.clone() }
     }
+}
 
+impl World {
     /// Connects a node to its signer, if that is running.
     pub(super) fn connect_signer(&mut self, at: usize) {
         let running = self.signers.all.get(&self.home(at)).filter(|signer| signer.guard.is_some());
@@ -94,7 +96,7 @@ impl World {
 
     fn tell_nodes(&mut self, home: usize, view: Option<&SignerView>) {
         for at in std::iter::once(home).chain(self.attackers.twins().twin_of(home)) {
-            if self.node(at).process.is_some() {
+            if self.nodes.node(at).process.is_some() {
                 self.schedule_node(LINK_US, at, NodeEvent::Signer(SignerNews::State(view.cloned())));
             }
         }
@@ -102,7 +104,7 @@ impl World {
 
     pub(super) fn ask_signer(&mut self, at: usize, id: u64, requests: Vec<Request>) {
         if !self.crash_point(at, Step::SignToAsk) {
-            let call = Call { node: at, incarnation: self.node(at).incarnation, id };
+            let call = Call { node: at, incarnation: self.nodes.node(at).incarnation, id };
             self.schedule_signer(LINK_US, self.home(at), SignerEvent::Asked(call, requests));
         }
     }
@@ -121,7 +123,7 @@ impl World {
     /// Schedules an event for a signer. A crash cancels it.
     fn schedule_signer(&mut self, us: u64, home: usize, event: SignerEvent) {
         if let Some(incarnation) = self.signers.all.get(&home).map(|signer| signer.incarnation) {
-            self.schedule(us, SimEvent::Signer(home, incarnation, event));
+            self.queue.schedule(us, SimEvent::Signer(home, incarnation, event));
         }
     }
 
@@ -141,7 +143,7 @@ impl World {
         signer.disk.extend(interrupted.into_iter().flatten());
         (signer.guard, signer.incarnation, signer.busy_until_us) = (None, signer.incarnation + 1, 0);
         self.signers.counts.crashes += 1;
-        self.trace.event(self.now_us, home, TraceEvent::Fault("its signer crashes".into()));
+        self.trace.event(self.queue.now_us(), home, TraceEvent::Fault("its signer crashes".into()));
         self.tell_nodes(home, None);
         let down_us = self.random.within(DOWN);
         self.schedule_signer(down_us, home, SignerEvent::Restart);
@@ -180,8 +182,8 @@ impl World {
         let takes = if changes.is_empty() { 0 } else { self.sync_time(home) };
         let Some(signer) = self.signers.all.get_mut(&home) else { return };
         signer.pending.push_back(changes);
-        signer.busy_until_us = signer.busy_until_us.max(self.now_us).saturating_add(takes);
-        let after_us = signer.busy_until_us - self.now_us;
+        signer.busy_until_us = signer.busy_until_us.max(self.queue.now_us()).saturating_add(takes);
+        let after_us = signer.busy_until_us - self.queue.now_us();
         self.schedule_signer(after_us, home, then);
         self.crash_point(home, Step::SignerWriting);
     }
@@ -193,7 +195,7 @@ impl World {
         let Some(Signer { guard: Some(guard), view, .. }) = self.signers.all.get_mut(&home) else { return };
         let current = SignerView::of(view.keys.clone(), guard);
         let has_changed = std::mem::replace(view, current.clone()) != current;
-        if self.node(call.node).incarnation == call.incarnation {
+        if self.nodes.node(call.node).incarnation == call.incarnation {
             let answers = verdicts
                 .into_iter()
                 .map(|(request, verdict)| self.release(call.node, request, verdict))
@@ -219,7 +221,7 @@ impl World {
             return None;
         }
         self.signers.counts.signed += 1;
-        let key = self.keys.get(home)?.iter().find(|key| key.public() == request.key)?;
+        let key = self.identities.keys(home)?.iter().find(|key| key.public() == request.key)?;
         let signature = key.sign_bytes(&request.statement.bytes);
         if !self.is_honest(at) {
             let released = &mut self.signers.all.get_mut(&home)?.released;

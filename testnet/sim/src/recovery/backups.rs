@@ -27,12 +27,18 @@ impl World {
         let groups = self.live_groups();
         let mut sources = self.present();
         sources.retain(|at| {
-            groups.iter().all(|it| self.disk(*at, *it).is_some_and(|it| it.store.sealed_tip() > 0))
+            groups.iter().all(|it| self.nodes.disk(*at, *it).is_some_and(|it| it.store.sealed_tip() > 0))
         });
         let at = self.random.pick(&sources)?;
-        let ledgers = groups.iter().filter_map(|it| Some((*it, self.disk(at, *it)?.store.copy()))).collect();
+        let ledgers =
+            groups.iter().filter_map(|it| Some((*it, self.nodes.disk(at, *it)?.store.copy()))).collect();
         let (ledgers, keys) = (Arc::new(ledgers), self.recoveries.keys.clone());
-        self.recoveries.backups.push(Backup { taken_us: self.now_us, ledgers, keys, is_exported: false });
+        self.recoveries.backups.push(Backup {
+            taken_us: self.queue.now_us(),
+            ledgers,
+            keys,
+            is_exported: false,
+        });
         Some(())
     }
 

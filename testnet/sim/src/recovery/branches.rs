@@ -38,14 +38,14 @@ impl World {
         let verdict = self.recoveries.versions.executed(commit);
         self.record_group_result(
             group,
-            verdict.or_else(|it| if self.uses_generations() { Err(it) } else { Ok(()) }),
+            verdict.or_else(|it| if self.scenario.uses_generations() { Err(it) } else { Ok(()) }),
         );
         self.count_move_step(commit);
         if let Phase::Due { target } = &mut self.recoveries.phase
             && target.take_if(|target| *target == group).is_some()
         {
             let after_us = self.random.below(STRIKES_WITHIN_US);
-            self.schedule(after_us, SimEvent::Disaster(group));
+            self.queue.schedule(after_us, SimEvent::Disaster(group));
         }
     }
 
@@ -66,9 +66,9 @@ impl World {
                 self.check_cut(&[]);
             } else if let Some(Record::Shard(group)) = Record::of(key)
                 && self.directory.is_retired(group)
-                && self.is_recovering()
+                && self.recoveries.is_recovering()
             {
-                let held = self.present().into_iter().filter_map(|at| self.status(at, group));
+                let held = self.present().into_iter().filter_map(|at| self.nodes.status(at, group));
                 let held = held.map(|status| status.tip.height).max().unwrap_or(0);
                 self.recoveries.timeline.retire(group, held);
             }
@@ -80,7 +80,9 @@ impl World {
     pub(super) fn check_cut(&mut self, down: &[usize]) {
         let is_held = |group: GroupId| {
             let newest = self.checkers.get(&group).map(|chain| chain.agreement.newest());
-            self.present().into_iter().any(|at| self.status(at, group).map(|it| it.tip.height) >= newest)
+            self.present()
+                .into_iter()
+                .any(|at| self.nodes.status(at, group).map(|it| it.tip.height) >= newest)
                 || (!down.is_empty() && self.serving(group).iter().all(|at| down.contains(at)))
         };
         if self.live_groups().into_iter().all(is_held) {
@@ -137,7 +139,8 @@ impl World {
         ensure(Promise::Agreement, base == Some(block_id), || {
             format!("a recovery keeps a block {height} that is not on the chain")
         })?;
-        let has_more = |at: &usize| self.disk(*at, group).is_some_and(|it| it.store.sealed_tip() > height);
+        let has_more =
+            |at: &usize| self.nodes.disk(*at, group).is_some_and(|it| it.store.sealed_tip() > height);
         let holder = self.present().into_iter().find(has_more);
         ensure(Promise::Durability, holder.is_none(), || {
             format!("a recovery from block {height} drops a block that node {holder:?} has sealed")

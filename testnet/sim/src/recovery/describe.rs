@@ -4,7 +4,7 @@ use crate::report::trace::TraceEvent;
 use crate::world::World;
 use witan_ledger::Store as _;
 use witan_ledger::configuration::Terms;
-use witan_types::{GroupId, LogId, PublicKey};
+use witan_types::{GroupId, LogId};
 
 fn short(log: LogId) -> String {
     log.0.0.iter().take(2).map(|byte| format!("{byte:02x}")).collect()
@@ -14,8 +14,8 @@ impl World {
     /// Adds a line to the story, unless it repeats the last one.
     pub(crate) fn note(&mut self, text: String) {
         if self.recoveries.story.last().is_none_or(|(_, last)| *last != text) {
-            self.trace.event(self.now_us, 0, TraceEvent::Fault(text.clone()));
-            self.recoveries.story.push((self.now_us, text));
+            self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault(text.clone()));
+            self.recoveries.story.push((self.queue.now_us(), text));
         }
     }
 
@@ -36,7 +36,7 @@ impl World {
         lines.extend(self.recoveries.story.iter().map(|(us, text)| format!("{:>9} ms  {text}", us / 1_000)));
         lines.push("\nstate, with seats as NODE.KEY/LOG:".into());
         let keys: Vec<_> =
-            self.recoveries.keys.iter().flatten().map(|it| self.key_name(&it.public())).collect();
+            self.recoveries.keys.iter().flatten().map(|it| self.identities.key_name(&it.public())).collect();
         lines.push(format!("  held keys {}, absent nodes {:?}", keys.join(" "), self.recoveries.absent));
         for group in self.live_groups() {
             lines.extend(self.describe_record(group));
@@ -48,25 +48,22 @@ impl World {
         lines.join("\n")
     }
 
-    fn key_name(&self, key: &PublicKey) -> String {
-        let found = self.keys.iter().enumerate().find_map(|(at, keys)| {
-            keys.iter().position(|it| it.public() == *key).map(|number| format!("{at}.{number}"))
-        });
-        found.unwrap_or_default()
-    }
-
     pub(super) fn describe_terms(&self, terms: &Terms) -> String {
-        let seats =
-            terms.seats().map(|(it, log)| format!(" {}/{}", self.key_name(&it.validator.key), short(log)));
+        let seats = terms
+            .seats()
+            .map(|(it, log)| format!(" {}/{}", self.identities.key_name(&it.validator.key), short(log)));
         format!("epoch {} under {} on{}", terms.epoch(), terms.record.engine, seats.collect::<String>())
     }
 
     /// Describes what the root group says of a group.
     pub(super) fn describe_record(&self, group: GroupId) -> Option<String> {
         let record = self.directory.record(group)?;
-        let wanted = self.directory.roster().members(group).map(|it| self.key_name(&it.validator.key));
-        let enrolled =
-            record.enrolments.iter().map(|(key, log)| format!("{}/{}", self.key_name(key), short(*log)));
+        let wanted =
+            self.directory.roster().members(group).map(|it| self.identities.key_name(&it.validator.key));
+        let enrolled = record
+            .enrolments
+            .iter()
+            .map(|(key, log)| format!("{}/{}", self.identities.key_name(key), short(*log)));
         Some(format!(
             "  group {group}: {}, protocol {}, {}, wants [{}], enrolled [{}]",
             self.describe_terms(&self.directory.seated(&record.terms)),
@@ -78,7 +75,7 @@ impl World {
     }
 
     fn describe_replica(&self, at: usize, group: GroupId) -> Option<String> {
-        let disk = self.disk(at, group)?;
+        let disk = self.nodes.disk(at, group)?;
         let running = self.current_status(at, group).map_or("closed".into(), |it| {
             let flags = [
                 (it.has_quorum, ", quorum"),

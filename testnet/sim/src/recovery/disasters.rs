@@ -32,7 +32,9 @@ impl World {
         self.faults.end_all();
         let victims = self.draw_victims(group);
         let spares_a_validator = self.directory.nodes(GroupId::ROOT).iter().any(|node| {
-            self.index_of(node).is_some_and(|at| !victims.contains(&at) && self.present().contains(&at))
+            self.identities
+                .index_of(node)
+                .is_some_and(|at| !victims.contains(&at) && self.present().contains(&at))
         });
         let outage = if self.scenario.shape().is_some() && group != GroupId::ROOT && self.random.chance(60) {
             let backup = self.newest_backup().unwrap_or(backup);
@@ -94,9 +96,13 @@ impl World {
     /// A power cut damages the ledgers of a shard's hosts, which return with a backup. Members of another shard stay down
     /// with their data intact, while the operators try to recover the first one alone.
     fn cut_power(&mut self, group: GroupId, members: &[usize], backup: &Backup) -> Outage {
-        let (mut victims, is_total) = (self.hosts_of(group), self.random.chance(70));
+        let (mut victims, is_total) = (self.nodes.hosts_of(group), self.random.chance(70));
         let outsiders = |shard: GroupId| {
-            let members = self.directory.serving_nodes(shard).into_iter().filter_map(|it| self.index_of(&it));
+            let members = self
+                .directory
+                .serving_nodes(shard)
+                .into_iter()
+                .filter_map(|it| self.identities.index_of(&it));
             Some(members.filter(|at| !victims.contains(at)).collect::<Vec<_>>()).filter(|it| !it.is_empty())
         };
         let choices: Vec<Vec<usize>> = self.directory.shards().filter_map(outsiders).collect();
@@ -122,7 +128,7 @@ impl World {
             self.live_groups().into_iter().flat_map(|it| self.directory.epochs(it).rev().take(2));
         self.recoveries.stale.is_empty()
             && !self.scenario.reshards()
-            && self.uses_generations()
+            && self.scenario.uses_generations()
             && epochs.all(|it| !it.engine.has_views() && it.committee().quorum() > 1)
     }
 
@@ -169,9 +175,9 @@ impl World {
         let directory = Directory::read(&self.genesis, backup.ledgers.get(&GroupId::ROOT)?);
         let (members, wanted) = (directory.members(GroupId::ROOT), &directory.roster().validators);
         let lost = self.random.pick(members).filter(|_| members.len() > 2)?;
-        self.recoveries.absent.insert(self.index_of(&lost.node)?);
+        self.recoveries.absent.insert(self.identities.index_of(&lost.node)?);
         let is_replaced = wanted.iter().any(|it| it.validator.node == lost.node) && self.random.chance(70);
-        let mut nodes = self.ids.iter().zip(&self.recoveries.keys);
+        let mut nodes = self.identities.ids().zip(&self.recoveries.keys);
         let (node, keys) = nodes.find(|(id, _)| directory.validators().iter().all(|it| it.node != **id))?;
         is_replaced.then_some(GenesisValidator { name: lost.name, key: keys.first()?.public(), node: *node })
     }
@@ -182,7 +188,7 @@ impl World {
         let (disk, place) =
             (ledgers.map_or("no ledger", |_| "a backup"), if is_absent { ", absent" } else { "" });
         self.note(format!("node {at} has {disk}, keeps {keeps:?}{place}"));
-        if self.node(at).process.is_some() {
+        if self.nodes.node(at).process.is_some() {
             self.crash(at);
         }
         let Some(node) = self.nodes.get_mut(at) else { return };

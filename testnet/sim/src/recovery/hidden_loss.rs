@@ -59,22 +59,22 @@ impl World {
 
     /// The nodes that must fail to hide what a shard has sent since a backup, if all uninvolved groups can then go on.
     fn casualties(&self, group: GroupId, backup: &Backup) -> Option<Casualties> {
-        let (saved, hosts) = (backup.ledgers.get(&group)?, self.hosts_of(group));
+        let (saved, hosts) = (backup.ledgers.get(&group)?, self.nodes.hosts_of(group));
         let current = |at: usize, of: GroupId, other: GroupId| {
-            self.disk(at, of).map_or((0, 0), |disk| counts(&disk.store, other))
+            self.nodes.disk(at, of).map_or((0, 0), |disk| counts(&disk.store, other))
         };
         let others = self.live_groups().into_iter().filter(|it| *it != group);
         let (receivers, bystanders): (Vec<GroupId>, Vec<GroupId>) =
             others.partition(|it| hosts.iter().any(|at| current(*at, group, *it).0 > counts(saved, *it).0));
         let down: BTreeSet<usize> = receivers.iter().flat_map(|it| self.serving(*it)).collect();
-        let copies = receivers.iter().flat_map(|it| self.hosts_of(*it)).filter(|at| !down.contains(at));
+        let copies = receivers.iter().flat_map(|it| self.nodes.hosts_of(*it)).filter(|at| !down.contains(at));
         let damaged: BTreeSet<usize> = copies.chain(hosts.iter().copied()).collect();
         let has_acted =
             |it: &GroupId| down.iter().any(|at| current(*at, *it, group).1 > counts(saved, *it).0);
         let keeps_blocks = |it: &GroupId| {
             let newest = self.checkers.get(it).map(|chain| chain.agreement.newest());
             backup.ledgers.get(it).map(|store| store.sealed_tip()) == newest
-                || self.hosts_of(*it).iter().any(|at| !down.contains(at) && !damaged.contains(at))
+                || self.nodes.hosts_of(*it).iter().any(|at| !down.contains(at) && !damaged.contains(at))
         };
         let voters = self.serving(GroupId::ROOT).into_iter().filter(|at| !down.contains(at)).count();
         let is_possible = receivers.iter().any(has_acted)

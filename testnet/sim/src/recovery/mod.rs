@@ -14,7 +14,6 @@ mod survey;
 
 use crate::checkers::timeline::Timeline;
 use crate::checkers::{CheckResult, Promise, Versions, ensure};
-use crate::host::disk::Disk;
 use crate::report::RecoveryCounts;
 use crate::scenario::Scenario;
 use crate::world::{SimEvent, World};
@@ -94,6 +93,17 @@ impl Recoveries {
         let keys = (0..scenario.all_nodes()).map(|at| vec![scenario.validator_key(at)]).collect();
         Recoveries { keys, deadline_us: PATIENCE_US, ..Recoveries::default() }
     }
+
+    pub(crate) fn is_recovering(&self) -> bool {
+        matches!(self.phase, Phase::Outage(_))
+    }
+}
+
+impl Scenario {
+    /// Whether every recovery must start a generation.
+    fn uses_generations(&self) -> bool {
+        !self.seed.is_multiple_of(KEEPS_PROTOCOL)
+    }
 }
 
 impl World {
@@ -101,16 +111,7 @@ impl World {
         let until_us =
             self.random.within(FIRST_SPELL_US) + u64::from(self.scenario.prunes()) * PRUNING_SPELL_US;
         self.recoveries.phase = Phase::Running { until_us };
-        self.schedule(TICK_US, SimEvent::RecoveryTick);
-    }
-
-    pub(crate) fn is_recovering(&self) -> bool {
-        matches!(self.recoveries.phase, Phase::Outage(_))
-    }
-
-    /// Whether every recovery must start a generation.
-    fn uses_generations(&self) -> bool {
-        !self.scenario.seed.is_multiple_of(KEEPS_PROTOCOL)
+        self.queue.schedule(TICK_US, SimEvent::RecoveryTick);
     }
 
     /// Returns the nodes that no disaster keeps away.
@@ -120,36 +121,33 @@ impl World {
 
     /// Returns the nodes that serve a group as members.
     fn serving(&self, group: GroupId) -> Vec<usize> {
-        self.directory.serving_nodes(group).iter().filter_map(|node| self.index_of(node)).collect()
-    }
-
-    fn disk(&self, at: usize, group: GroupId) -> Option<&Disk> {
-        Some(&self.nodes.get(at)?.groups.get(&group)?.disk)
+        self.directory.serving_nodes(group).iter().filter_map(|node| self.identities.index_of(node)).collect()
     }
 
     /// Operators must know which nodes are lost for good, so random faults pause while they plan.
     pub(crate) fn inject_between_disasters(&mut self) {
         let pause = self.random.within(FAULT_PAUSE_US);
-        self.schedule(pause, SimEvent::InjectFault);
+        self.queue.schedule(pause, SimEvent::InjectFault);
         if matches!(self.recoveries.phase, Phase::Running { .. }) {
             self.inject_drawn_fault();
         }
     }
 
     pub(crate) fn recovery_tick(&mut self) {
-        self.schedule(TICK_US, SimEvent::RecoveryTick);
-        if !self.is_recovering() {
+        self.queue.schedule(TICK_US, SimEvent::RecoveryTick);
+        if !self.recoveries.is_recovering() {
             self.tend_nodes();
         }
-        if self.healed_us.is_some() {
+        if self.progress.is_healed() {
             return;
         }
         if self.paced_us() > self.recoveries.deadline_us {
-            let verdict =
-                ensure(Promise::Liveness, !self.is_recovering(), || "the recovery has stalled".into())
-                    .and(self.check_at_rest())
-                    .and(ensure(Promise::Liveness, false, || "no recovery has happened in time".into()));
-            self.done = true;
+            let verdict = ensure(Promise::Liveness, !self.recoveries.is_recovering(), || {
+                "the recovery has stalled".into()
+            })
+            .and(self.check_at_rest())
+            .and(ensure(Promise::Liveness, false, || "no recovery has happened in time".into()));
+            self.progress.finish();
             return self.record_result(verdict);
         }
         self.recoveries.phase = match std::mem::take(&mut self.recoveries.phase) {
@@ -192,7 +190,7 @@ impl World {
             Phase::Running { until_us }
         } else if is_last {
             self.note("the faults end".into());
-            self.is_settling = true;
+            self.progress.settle();
             self.faults.end_all();
             self.apply_faults();
             Phase::Settling
@@ -231,7 +229,10 @@ impl World {
             let Some(record) = self.directory.record(group) else { return false };
             let terms = self.directory.seated(&record.terms);
             let intact = terms.seats().filter(|(member, log)| {
-                let disk = self.index_of(&member.validator.node).and_then(|at| self.disk(at, group));
+                let disk = self
+                    .identities
+                    .index_of(&member.validator.node)
+                    .and_then(|at| self.nodes.disk(at, group));
                 disk.is_none_or(|disk| !disk.has_lost(*log))
             });
             // A primary-backup shard cannot fail over before its first block.

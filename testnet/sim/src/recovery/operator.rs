@@ -62,7 +62,7 @@ impl World {
         }
         self.operators.planned = None;
         Outage {
-            request: Request { upgrade: self.uses_generations(), ..Request::default() },
+            request: Request { upgrade: self.scenario.uses_generations(), ..Request::default() },
             is_consistent: false,
             has_recovered: false,
             survey_us: self.paced_us() + REACTION_US,
@@ -93,7 +93,7 @@ impl World {
         if !is_steady && may_wait {
             return Ok(false);
         }
-        outage.request.now_ms = self.wall_ms();
+        outage.request.now_ms = self.queue.wall_ms();
         let step =
             match outage.power_cut.as_ref().map(|it| self.step_alone(&reports, it.group, &outage.request)) {
                 None => self.next_step(&reports, &outage.request),
@@ -228,10 +228,15 @@ impl World {
         }
         signed.certificate.approvals.sort_by_key(|(account, _)| *account);
         let at = self
+            .identities
             .index_of(&plan.holder)
             .filter(|at| !self.faults.is_paused(*at))
             .ok_or("its holder is paused")?;
-        self.node(at).replica(GroupId::ROOT).ok_or("its holder is down")?.check_signed_recovery(&signed)?;
+        self.nodes
+            .node(at)
+            .replica(GroupId::ROOT)
+            .ok_or("its holder is down")?
+            .check_signed_recovery(&signed)?;
         let mut nodes = if self.scenario.seed.is_multiple_of(3) { vec![at] } else { self.present() };
         nodes.retain(|at| !self.faults.is_paused(*at));
         for at in nodes {
@@ -244,7 +249,7 @@ impl World {
     fn await_recovery(&mut self, outage: &mut Outage) -> bool {
         let Some(plan) = outage.approved.take() else { return false };
         let Recovery { group, epoch, height, .. } = plan.recovery;
-        let first = |at| self.disk(at, group)?.store.seal(height + 1);
+        let first = |at| self.nodes.disk(at, group)?.store.seal(height + 1);
         if self.present().into_iter().filter_map(first).any(|seal| seal.outcome.epoch == epoch) {
             let counts = &mut self.recoveries.counts;
             *(if group == GroupId::ROOT { &mut counts.of_root } else { &mut counts.of_shards }) += 1;
@@ -273,7 +278,7 @@ impl World {
             && reports
                 .iter()
                 .all(|it| it.group(under_way.group).is_some_and(|it| it.epoch == under_way.epoch));
-        match recover_all(&reports, &Request { now_ms: self.wall_ms(), ..request.clone() }) {
+        match recover_all(&reports, &Request { now_ms: self.queue.wall_ms(), ..request.clone() }) {
             Ok(Step::Recover(plan))
                 if is_known && is_settled(&reports) && plan.recovery.group == under_way.group =>
             {
@@ -296,7 +301,8 @@ impl World {
             }
             Refusal::NoMembers(group) if group != GroupId::ROOT => {
                 let validators = self.directory.roster().validators.iter();
-                let is_present = |node| self.index_of(node).is_some_and(|at| self.present().contains(&at));
+                let is_present =
+                    |node| self.identities.index_of(node).is_some_and(|at| self.present().contains(&at));
                 let places: Vec<_> =
                     validators.filter(|it| is_present(&it.validator.node)).map(|it| it.place).collect();
                 if self.directory.roster().members(group).map(|it| it.place).eq(places.iter().copied()) {
@@ -323,7 +329,7 @@ impl World {
                     && self.present().iter().any(|at| !self.recoveries.full_hosts.contains(at)) =>
             {
                 for at in self.present() {
-                    if self.recoveries.full_hosts.insert(at) && self.node(at).process.is_some() {
+                    if self.recoveries.full_hosts.insert(at) && self.nodes.node(at).process.is_some() {
                         self.crash(at);
                     }
                 }

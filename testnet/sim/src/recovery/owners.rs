@@ -13,20 +13,20 @@ const RESTART_US: u64 = 20_000;
 
 impl World {
     pub(super) fn holds_key(&self, node: &NodeId, key: &PublicKey) -> bool {
-        let held = self.index_of(node).and_then(|at| self.recoveries.keys.get(at));
+        let held = self.identities.index_of(node).and_then(|at| self.recoveries.keys.get(at));
         held.is_some_and(|held| held.iter().any(|it| it.public() == *key))
     }
 
     pub(super) fn tend_nodes(&mut self) {
         for at in 0..self.nodes.len() {
-            if !self.is_settling && !self.random.chance(DILIGENCE_PERCENT) {
+            if !self.progress.is_settling() && !self.random.chance(DILIGENCE_PERCENT) {
                 continue;
             }
             if self.recoveries.absent.remove(&at) {
                 self.note(format!("node {at} returns"));
                 self.apply_faults();
             }
-            if self.status(at, GroupId::ROOT).is_some_and(|status| status.abandoned.is_some()) {
+            if self.nodes.status(at, GroupId::ROOT).is_some_and(|status| status.abandoned.is_some()) {
                 assert!(self.recoveries.had_stale_node, "node {at} takes its root ledger for abandoned");
                 self.restore_node(at, None, Keeps::Logs);
                 self.restart_stopped();
@@ -50,14 +50,16 @@ impl World {
 
     fn is_in_latest_epoch(&self, at: usize, group: GroupId) -> bool {
         let latest = self.directory.group(group).map(|entry| entry.epoch);
-        self.status(at, group).is_some_and(|it| Some(it.epoch.epoch) == latest && it.abandoned.is_none())
+        self.nodes
+            .status(at, group)
+            .is_some_and(|it| Some(it.epoch.epoch) == latest && it.abandoned.is_none())
     }
 
     /// Leaves a validator with the keys that the directory lists for it. A new key takes a restart.
     fn update_keys(&mut self, at: usize) -> Option<()> {
         let (id, validators) = (self.scenario.node_id(at), self.directory.validators());
         let own = validators.iter().rev().filter(|it| it.node == id);
-        let listed: Vec<SecretKey> = own.filter_map(|it| self.secret_key(it).cloned()).collect();
+        let listed: Vec<SecretKey> = own.filter_map(|it| self.identities.secret_key(it).cloned()).collect();
         if listed.iter().any(|key| !self.holds_key(&id, &key.public())) {
             self.note(format!("node {at} restarts with a new key"));
             self.inject(SimFault::crash(at), RESTART_US);
@@ -74,7 +76,7 @@ impl World {
 
     fn rejoin(&mut self, at: usize) {
         for group in self.groups_of(at) {
-            if self.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
+            if self.nodes.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
                 self.note(format!("node {at} asks to rejoin group {group}"));
                 self.schedule_replica(500, at, group, ReplicaEvent::Rejoin);
             }

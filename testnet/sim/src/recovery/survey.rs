@@ -16,8 +16,8 @@ impl World {
     /// A replica's status at the present time, on which its count of voters depends.
     pub(super) fn current_status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
         let process = self.nodes.get(at)?.process.as_ref()?;
-        let tick = Tick(Duration::from_micros(self.now_us - process.started_us));
-        Some(process.host.group(group)?.status(Now { tick, wall_ms: self.wall_ms() }))
+        let tick = Tick(Duration::from_micros(self.queue.now_us() - process.started_us));
+        Some(process.host.group(group)?.status(Now { tick, wall_ms: self.queue.wall_ms() }))
     }
 
     /// The reports of all nodes that respond.
@@ -35,9 +35,9 @@ impl World {
         let replica = |(group, _)| Some((group, self.replica_report(at, group, &directory)?));
         Some(Report::new(Local {
             name: format!("node {at}"),
-            node: *self.ids.get(at)?,
-            now_ms: self.wall_ms().saturating_add_signed(self.nodes.get(at)?.skew_ms),
-            version: reading::configuration(&self.disk(at, GroupId::ROOT)?.store)?.version,
+            node: self.identities.id(at)?,
+            now_ms: self.queue.wall_ms().saturating_add_signed(self.nodes.get(at)?.skew_ms),
+            version: reading::configuration(&self.nodes.disk(at, GroupId::ROOT)?.store)?.version,
             directory: &directory,
             root: &root,
             peers: &peers,
@@ -46,7 +46,7 @@ impl World {
     }
 
     fn replica_report(&self, at: usize, group: GroupId, directory: &Directory) -> Option<ReplicaReport> {
-        let (status, store) = (self.current_status(at, group)?, &self.disk(at, group)?.store);
+        let (status, store) = (self.current_status(at, group)?, &self.nodes.disk(at, group)?.store);
         let (sealed, mut records) = (store.sealed_tip(), BTreeMap::new());
         let is_tip = store.tip() == Some(sealed);
         if !is_tip {

@@ -8,6 +8,8 @@ use witan_types::{EngineKind, GroupId};
 impl Scenario {
     /// Creates the default scenario for a seed, with `nodes` validators and one follower. Most seeds use stand-in
     /// signatures; a fixed fraction uses real ones.
+    ///
+    /// The `with_` methods and [`Scenario::planned`] combine in any order. An explicit shard count replaces the current one.
     pub fn of(seed: u64, nodes: usize) -> Scenario {
         Scenario {
             seed,
@@ -54,63 +56,49 @@ impl Scenario {
     /// Enables epoch changes, with the root group and two spare nodes.
     #[must_use]
     pub fn with_epochs(self) -> Scenario {
-        let plan = Plan::Epochs(Epochs::Changing, Box::new(self.inner_plan().clone()));
-        Scenario { plan, root: true, followers: 2, ..self }
+        self.changing(Epochs::Changing)
     }
 
     /// Enables slot moves beside epoch changes, with at least two shards.
     #[must_use]
     pub fn with_moves(self) -> Scenario {
-        let plan = Plan::Epochs(Epochs::Moving, Box::new(self.inner_plan().clone()));
-        Scenario { plan, shards: self.shards.max(2), ..self.with_epochs() }
+        self.changing(Epochs::Moving).across_shards()
     }
 
     /// Enables slot moves, and adding and retiring shards.
     #[must_use]
     pub fn with_resharding(self) -> Scenario {
-        Scenario {
-            plan: Plan::Epochs(Epochs::Resharding, Box::new(self.inner_plan().clone())),
-            ..self.with_moves()
-        }
+        self.changing(Epochs::Resharding).across_shards()
     }
 
     /// Enables disasters and recoveries, beside epoch changes and slot moves.
     #[must_use]
     pub fn with_recoveries(self) -> Scenario {
-        Scenario {
-            plan: Plan::Epochs(Epochs::Recovering, Box::new(self.inner_plan().clone())),
-            ..self.with_epochs()
-        }
+        self.changing(Epochs::Recovering)
     }
 
-    /// Adds strict reads and consistent scans. Call it after the methods that change the plan.
+    /// Adds strict reads and consistent scans.
     #[must_use]
     pub fn with_reads(self) -> Scenario {
-        let plan = Plan::Reads(Box::new(self.inner_plan().clone()));
-        self.planned(plan)
+        self.layered(Plan::Reads)
     }
 
-    /// Adds contracts, with epoch changes and at least two shards. Call it after the methods that change the plan.
+    /// Adds contracts, with epoch changes and at least two shards.
     #[must_use]
     pub fn with_contracts(self) -> Scenario {
-        let scenario = if self.has_epochs() { self } else { self.with_epochs() };
-        let plan = Plan::Contracts(Box::new(scenario.inner_plan().clone()));
-        Scenario { shards: scenario.shards.max(2), ..scenario.planned(plan) }
+        self.across_shards().layered(Plan::Contracts)
     }
 
-    /// Mixes three-phase commit into the load, with epoch changes and at least two shards. Call it last.
+    /// Mixes three-phase commit into the load, with epoch changes and at least two shards.
     #[must_use]
     pub fn with_three_phase(self) -> Scenario {
-        let plan = self.plan.clone();
-        let scenario = if self.has_epochs() { self } else { self.with_epochs().planned(plan) };
-        let plan = scenario.plan.clone().wrap_innermost(Plan::ThreePhase);
-        Scenario { shards: scenario.shards.max(2), plan, ..scenario }
+        self.across_shards().layered(Plan::ThreePhase)
     }
 
-    /// Gives every node a remote signer. Call it after all methods that change the plan.
+    /// Gives every node a remote signer.
     #[must_use]
     pub fn with_signers(self) -> Scenario {
-        Scenario { plan: self.plan.clone().wrap_innermost(Plan::Signers), ..self }
+        self.layered(Plan::Signers)
     }
 
     /// Creates one shard per member list. Each list contains ascending validator indexes.
@@ -128,13 +116,10 @@ impl Scenario {
         Scenario { engines, ..self }
     }
 
-    /// Sets the fault plan. Epoch changes stay enabled.
+    /// Sets the fault plan. Whatever the `with_` methods have enabled stays enabled.
     #[must_use]
     pub fn planned(self, plan: Plan) -> Scenario {
-        match self.epochs().filter(|_| !matches!(plan, Plan::Epochs(..))) {
-            Some(epochs) => Scenario { plan: Plan::Epochs(epochs, Box::new(plan)), ..self },
-            None => Scenario { plan, ..self },
-        }
+        Scenario { plan: plan.with_layers_of(&self.plan), ..self }
     }
 
     /// Sets the Byzantine behaviour.
@@ -149,11 +134,68 @@ impl Scenario {
         Scenario { scheme: signatures.of(self.seed), ..self }
     }
 
+    /// Adds one of the plans that wrap another.
+    pub(super) fn layered(self, layer: impl FnOnce(Box<Plan>) -> Plan) -> Scenario {
+        let plan = layer(Box::new(self.inner_plan().clone()));
+        self.planned(plan)
+    }
+
+    /// Enables these epoch changes, unless the current ones take precedence.
+    fn changing(self, epochs: Epochs) -> Scenario {
+        let epochs = self.epochs().filter(|it| it.precedence() > epochs.precedence()).unwrap_or(epochs);
+        Scenario { root: true, followers: 2, ..self.layered(|plan| Plan::Epochs(epochs, plan)) }
+    }
+
+    /// Ensures epoch changes and at least two shards.
+    fn across_shards(self) -> Scenario {
+        let scenario = if self.has_epochs() { self } else { self.with_epochs() };
+        Scenario { shards: scenario.shards.max(2), ..scenario }
+    }
+
     /// Adds the root group and epochs if a shard needs a view service.
     pub(crate) fn with_view_service(self) -> Scenario {
         if self.has_epochs() || !self.groups().any(|group| self.engine_of(group).has_views()) {
             return self;
         }
         Scenario { plan: Plan::Epochs(Epochs::Failover, Box::new(self.plan.clone())), root: true, ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUILDERS: [fn(Scenario) -> Scenario; 11] = [
+        |it| it.sharded(3),
+        |it| it.planned(Plan::Pruning(None)),
+        Scenario::rooted,
+        Scenario::with_epochs,
+        Scenario::with_moves,
+        Scenario::with_resharding,
+        Scenario::with_recoveries,
+        Scenario::with_reads,
+        Scenario::with_contracts,
+        Scenario::with_three_phase,
+        Scenario::with_signers,
+    ];
+
+    /// By induction, every permutation of every subset gives the scenario of the listed order.
+    #[test]
+    fn builders_combine_in_any_order() {
+        let build = |subset: usize| {
+            let chosen = BUILDERS.iter().enumerate().filter(|(at, _)| subset & (1 << at) != 0);
+            chosen.fold(Scenario::of(1, 4), |scenario, (_, builder)| builder(scenario))
+        };
+        for subset in 0..1 << BUILDERS.len() {
+            for (at, last) in BUILDERS.iter().enumerate() {
+                assert_eq!(format!("{:?}", last(build(subset))), format!("{:?}", build(subset | (1 << at))));
+            }
+        }
+    }
+
+    #[test]
+    fn layers_nest_as_the_plans_document() {
+        let scenario = Scenario::of(1, 4).with_signers().with_three_phase().with_reads().with_moves();
+        assert_eq!(format!("{:?}", scenario.plan), "Epochs(Moving, Reads(ThreePhase(Signers(Drawn))))");
     }
 }

@@ -74,6 +74,20 @@ pub enum Epochs {
     RecoveringUnwitnessed,
 }
 
+impl Epochs {
+    /// A scenario that asks for two kinds runs the one with the higher precedence.
+    pub(super) fn precedence(self) -> u8 {
+        match self {
+            Epochs::Failover => 0,
+            Epochs::Changing => 1,
+            Epochs::Moving => 2,
+            Epochs::Resharding => 3,
+            Epochs::Recovering => 4,
+            Epochs::Unsupported | Epochs::RecoveringAnyCut | Epochs::RecoveringUnwitnessed => 5,
+        }
+    }
+}
+
 /// The choice of signature scheme for a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Signatures {

@@ -111,14 +111,32 @@ impl Plan {
         })
     }
 
-    /// Wraps the innermost plan.
-    pub(crate) fn wrap_innermost(self, wrap: impl FnOnce(Box<Plan>) -> Plan) -> Plan {
+    /// Adds the wrapping plans of `other` that this one lacks, and nests all of them in a fixed order.
+    pub(super) fn with_layers_of(&self, other: &Plan) -> Plan {
+        let mut layers: Vec<&Plan> = self.layers().chain(other.layers()).collect();
+        // Contracts include reads, and take their place.
+        layers.sort_by_key(|layer| (layer.level(), matches!(layer, Plan::Reads(_))));
+        layers.dedup_by_key(|layer| layer.level());
+        layers.into_iter().fold(Plan::Drawn, |inner, layer| match layer {
+            Plan::Signers(_) => Plan::Signers(inner.into()),
+            Plan::Shaped(shape, _) => Plan::Shaped(shape.clone(), inner.into()),
+            Plan::ThreePhase(_) => Plan::ThreePhase(inner.into()),
+            Plan::Reads(_) => Plan::Reads(inner.into()),
+            Plan::Contracts(_) => Plan::Contracts(inner.into()),
+            Plan::Epochs(epochs, _) => Plan::Epochs(*epochs, inner.into()),
+            innermost => innermost.clone(),
+        })
+    }
+
+    /// A plan wraps those of lower levels.
+    fn level(&self) -> u8 {
         match self {
-            Plan::Epochs(epochs, inner) => Plan::Epochs(epochs, Box::new(inner.wrap_innermost(wrap))),
-            Plan::Reads(inner) => Plan::Reads(Box::new(inner.wrap_innermost(wrap))),
-            Plan::Contracts(inner) => Plan::Contracts(Box::new(inner.wrap_innermost(wrap))),
-            Plan::ThreePhase(inner) => Plan::ThreePhase(Box::new(inner.wrap_innermost(wrap))),
-            plan => wrap(Box::new(plan)),
+            Plan::Signers(_) => 1,
+            Plan::Shaped(..) => 2,
+            Plan::ThreePhase(_) => 3,
+            Plan::Reads(_) | Plan::Contracts(_) => 4,
+            Plan::Epochs(..) => 5,
+            _ => 0,
         }
     }
 }
@@ -156,19 +174,19 @@ impl World {
     /// Schedules the plan's initial events.
     pub(crate) fn begin_plan(&mut self) {
         if self.scenario.epochs() == Some(Epochs::Failover) {
-            self.schedule(operators::FIRST, SimEvent::EpochTick);
+            self.queue.schedule(operators::FIRST, SimEvent::EpochTick);
         } else if self.scenario.has_epochs() {
             // A crash plan makes its own change later, and needs only the upgrade first.
             let is_upgraded = self.directory.roster().protocol == NEWEST_PROTOCOL;
             if !(is_upgraded && matches!(self.scenario.inner_plan(), Plan::CrashInPipeline(_))) {
                 self.plan_change();
             }
-            self.schedule(operators::UPGRADE, SimEvent::OperatorTick);
+            self.queue.schedule(operators::UPGRADE, SimEvent::OperatorTick);
             if !self.scenario.recovers() {
-                self.schedule(operators::FIRST, SimEvent::EpochTick);
+                self.queue.schedule(operators::FIRST, SimEvent::EpochTick);
             }
         } else if self.scenario.root {
-            self.schedule(operators::FIRST, SimEvent::OperatorTick);
+            self.queue.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         if !self.is_ageing() {
             self.begin_workload();
@@ -177,7 +195,7 @@ impl World {
 
     /// Schedules the first events of clients and faults.
     pub(crate) fn begin_workload(&mut self) {
-        self.began_us = Some(self.now_us);
+        self.progress.begin(self.queue.now_us());
         match self.scenario.inner_plan() {
             Plan::Drawn
             | Plan::Pruning(_)
@@ -187,10 +205,10 @@ impl World {
             | Plan::ThreePhase(_)
             | Plan::Signers(_)
             | Plan::Shaped(..) => {
-                self.schedule(1_000_000, SimEvent::ClientTick);
-                self.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
+                self.queue.schedule(1_000_000, SimEvent::ClientTick);
+                self.queue.schedule(1_000_000 + self.scenario.calm_us(), SimEvent::InjectFault);
                 if self.scenario.reads() {
-                    self.schedule(reads::FIRST_US, SimEvent::ReadTick);
+                    self.queue.schedule(reads::FIRST_US, SimEvent::ReadTick);
                 }
                 if self.scenario.recovers() {
                     self.begin_recoveries();
@@ -199,39 +217,39 @@ impl World {
                     self.begin_pruning();
                 }
                 if self.scenario.shape().is_some() {
-                    self.schedule(1_000_000, SimEvent::MirrorTick);
+                    self.queue.schedule(1_000_000, SimEvent::MirrorTick);
                 }
             }
             Plan::CrashAt { .. } => {
-                self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
-                self.schedule(HEALS_AFTER_CRASH, SimEvent::Heal);
+                self.queue.schedule(SUBMITTED_AT, SimEvent::PlanStep);
+                self.queue.schedule(HEALS_AFTER_CRASH, SimEvent::Heal);
             }
             Plan::StopCoordinator { .. } => {
-                self.schedule(SUBMITTED_AFTER_UPGRADE, SimEvent::PlanStep);
-                self.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
+                self.queue.schedule(SUBMITTED_AFTER_UPGRADE, SimEvent::PlanStep);
+                self.queue.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
             }
             Plan::CrashInPipeline(_) => {
-                self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
-                self.schedule(HEALS_AFTER_PIPELINE, SimEvent::Heal);
+                self.queue.schedule(SUBMITTED_AT, SimEvent::PlanStep);
+                self.queue.schedule(HEALS_AFTER_PIPELINE, SimEvent::Heal);
             }
             Plan::CrashInMove { .. } => {
-                self.schedule(1_000_000, SimEvent::ClientTick);
-                self.schedule(HEALS_AFTER_MOVE, SimEvent::Heal);
+                self.queue.schedule(1_000_000, SimEvent::ClientTick);
+                self.queue.schedule(HEALS_AFTER_MOVE, SimEvent::Heal);
             }
             Plan::Stall(_) => {
-                self.schedule(1_000_000, SimEvent::ClientTick);
-                self.schedule(STALLS_AT, SimEvent::PlanStep);
-                self.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
+                self.queue.schedule(1_000_000, SimEvent::ClientTick);
+                self.queue.schedule(STALLS_AT, SimEvent::PlanStep);
+                self.queue.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
             }
             Plan::Timetable(timetable) => {
                 let timetable = Arc::clone(timetable);
                 self.begin_timetable(&timetable);
             }
-            Plan::Overload(_) => self.schedule(overload::DISTURBS_AT, SimEvent::PlanStep),
+            Plan::Overload(_) => self.queue.schedule(overload::DISTURBS_AT, SimEvent::PlanStep),
             Plan::Prospect(prospect) => self.begin_prediction(prospect.lasts),
             Plan::Flood(_) => {
-                self.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
-                self.schedule(flood::HEALS_AT, SimEvent::Heal);
+                self.queue.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
+                self.queue.schedule(flood::HEALS_AT, SimEvent::Heal);
             }
         }
     }
@@ -255,13 +273,13 @@ impl World {
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::StopCoordinator { .. } => {
-                (self.crossings, self.clients.is_three_phase) = (0, self.scenario.has_three_phase());
+                (self.tally.crossings, self.clients.is_three_phase) = (0, self.scenario.has_three_phase());
                 self.submit_everywhere();
                 self.clients.is_three_phase = false;
             }
             Plan::CrashInPipeline(_) => self.fill_pipeline(),
             Plan::Stall(group) => {
-                self.trace.event(self.now_us, 0, TraceEvent::Fault(format!("group {group} stalls")));
+                self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault(format!("group {group} stalls")));
                 self.inject(SimFault::Stall(group), STALLS_FOR);
             }
         }
@@ -270,35 +288,35 @@ impl World {
     /// Crashes all nodes soon, while the block that has just executed is written, sealed or relayed.
     pub(crate) fn schedule_power_failure(&mut self) {
         let after_us = self.random.below(30_000);
-        self.schedule(after_us, SimEvent::PlanStep);
+        self.queue.schedule(after_us, SimEvent::PlanStep);
     }
 
     /// Submits one transaction that spans all shards to every node of its coordinating group.
     fn submit_everywhere(&mut self) {
-        let wall_ms = self.wall_ms();
+        let wall_ms = self.queue.wall_ms();
         let Some(transaction) = self.clients.spanning(wall_ms) else { return };
         self.record(&transaction);
         let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
-        for at in self.hosts_of(group) {
+        for at in self.nodes.hosts_of(group) {
             self.schedule_replica(500, at, group, ReplicaEvent::Submit(transaction.clone()));
         }
     }
 
     /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
     pub(crate) fn count_crossing(&mut self) {
-        self.crossings += u64::from(self.healed_us.is_none());
-        if *self.scenario.inner_plan() == (Plan::StopCoordinator { message: self.crossings })
-            && self.now_us >= SUBMITTED_AFTER_UPGRADE
-            && self.healed_us.is_none()
+        self.tally.crossings += u64::from(!self.progress.is_healed());
+        if *self.scenario.inner_plan() == (Plan::StopCoordinator { message: self.tally.crossings })
+            && self.queue.now_us() >= SUBMITTED_AFTER_UPGRADE
+            && !self.progress.is_healed()
         {
             self.inject_traced(SimFault::Stall(GROUP), STALLS_FOR);
         }
         if let Plan::CrashAt { node, message } = *self.scenario.inner_plan()
-            && self.crossings == message
-            && self.healed_us.is_none()
-            && self.crashes == 0
+            && self.tally.crossings == message
+            && !self.progress.is_healed()
+            && self.tally.crashes == 0
         {
-            self.trace.event(self.now_us, node, TraceEvent::Fault("planned crash".into()));
+            self.trace.event(self.queue.now_us(), node, TraceEvent::Fault("planned crash".into()));
             self.inject(SimFault::crash(node), DOWN);
             self.apply_faults();
         }

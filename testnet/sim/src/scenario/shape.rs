@@ -188,7 +188,7 @@ impl Scenario {
             scenario = scenario.with_signers();
         }
         let shape = Box::new(Shape::draw(seed, random, shards));
-        Scenario { plan: scenario.plan.clone().wrap_innermost(|plan| Plan::Shaped(shape, plan)), ..scenario }
+        scenario.layered(|plan| Plan::Shaped(shape, plan))
     }
 
     pub(crate) fn shape(&self) -> Option<&Shape> {

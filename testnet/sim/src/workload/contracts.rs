@@ -162,7 +162,7 @@ impl Contracts {
 impl World {
     /// Generates a transaction on contracts. Clients mostly deploy those that no node has stored.
     pub(crate) fn contract_transaction(&mut self) -> Option<SignedTransaction> {
-        let wall_ms = self.wall_ms();
+        let wall_ms = self.queue.wall_ms();
         let World { nodes, clients, random, .. } = self;
         let is_deployed = |contract: &Account| {
             let (key, mut hosted) =

@@ -76,12 +76,12 @@ impl World {
     /// Runs the step that is due: writing the large values, the flood itself, or one put by the regular client.
     pub(crate) fn flood_step(&mut self, flood: Flood) {
         let at = usize::try_from(self.scenario.seed).unwrap_or(0) % self.scenario.nodes.max(1);
-        if self.now_us < FLOODS_AT {
+        if self.queue.now_us() < FLOODS_AT {
             let values =
                 (0..VALUES).map(|number| self.flood_transaction(0, vec![large_put(number)])).collect();
             self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(values));
-            self.schedule(FLOODS_AT - self.now_us, SimEvent::PlanStep);
-        } else if self.now_us == FLOODS_AT {
+            self.queue.schedule(FLOODS_AT - self.queue.now_us(), SimEvent::PlanStep);
+        } else if self.queue.now_us() == FLOODS_AT {
             let signer = |number| if flood.new_signers { number } else { 0 };
             let numbers = 0..flood.transactions();
             let all: Vec<_> =
@@ -90,9 +90,9 @@ impl World {
             for request in all.chunks(REQUEST) {
                 self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(request.to_vec()));
             }
-            (1..=PUTS).for_each(|put| self.schedule(put * PUT_EVERY, SimEvent::PlanStep));
+            (1..=PUTS).for_each(|put| self.queue.schedule(put * PUT_EVERY, SimEvent::PlanStep));
         } else {
-            let (now_us, wall_ms) = (self.now_us, self.wall_ms());
+            let (now_us, wall_ms) = (self.queue.now_us(), self.queue.wall_ms());
             let Some(put) = self.clients.put(&mut self.random, wall_ms, GROUP) else { return };
             self.checkers(GROUP).fairness.submitted(put.id(), now_us);
             self.schedule_replica(0, at, GROUP, ReplicaEvent::Submit(put.into()));
@@ -103,7 +103,13 @@ impl World {
     fn flood_transaction(&mut self, signer: usize, ops: Vec<Op>) -> IdentifiedTransaction {
         let seed = sha256(&[b"witan simulation flood", &(signer as u64).to_le_bytes()]);
         let key = SecretKey::from_seed(seed.0).under(self.scenario.scheme);
-        sign(self.genesis.chain(), &key, self.next_id(), self.wall_ms().saturating_add(LIFETIME_MS), ops)
-            .into()
+        sign(
+            self.genesis.chain(),
+            &key,
+            self.queue.next_id(),
+            self.queue.wall_ms().saturating_add(LIFETIME_MS),
+            ops,
+        )
+        .into()
     }
 }

@@ -5,9 +5,9 @@
 //!
 //! In runs with recoveries, the planner's quorum guard decides instead.
 
-use crate::scenario::Epochs;
 use crate::scenario::genesis::KEYS_PER_NODE;
 use crate::scenario::plan::Plan;
+use crate::scenario::{Epochs, Scenario};
 use crate::world::World;
 use witan_ledger::Member;
 use witan_types::genesis::GenesisValidator;
@@ -16,19 +16,21 @@ use witan_types::{Action, EngineKind, GroupId, Hash, NEWEST_PROTOCOL};
 /// The number of draws before the operators change the parameters instead.
 const ATTEMPTS: usize = 4;
 
-impl World {
+impl Scenario {
     /// The newest protocol version that the nodes claim to support.
     pub(crate) fn upgradable(&self) -> u32 {
-        NEWEST_PROTOCOL + u32::from(self.scenario.epochs() == Some(Epochs::Unsupported))
+        NEWEST_PROTOCOL + u32::from(self.epochs() == Some(Epochs::Unsupported))
     }
+}
 
+impl World {
     /// Draws the operators' next action, or `None` for a parameter change.
     pub(crate) fn draw_action(&mut self) -> Option<Action> {
-        if self.directory.roster().protocol < self.upgradable() {
-            return Some(Action::Upgrade { protocol: self.upgradable() });
+        if self.directory.roster().protocol < self.scenario.upgradable() {
+            return Some(Action::Upgrade { protocol: self.scenario.upgradable() });
         }
         let resharding = match self.scenario.shape() {
-            Some(_) if self.began_us.is_none() => return self.draw_ageing(),
+            Some(_) if !self.progress.has_begun() => return self.draw_ageing(),
             Some(_) => (0..ATTEMPTS).find_map(|_| self.draw_reshaping()),
             None => self.scenario.reshards().then(|| self.draw_resharding()).flatten(),
         };
@@ -38,7 +40,7 @@ impl World {
         if self.scenario.recovers() {
             return (0..ATTEMPTS).find_map(|_| self.draw_guarded_action());
         }
-        if self.is_crash_sweep() || (self.scenario.has_moves() && self.random.chance(85)) {
+        if self.scenario.is_crash_sweep() || (self.scenario.has_moves() && self.random.chance(85)) {
             return (0..ATTEMPTS).find_map(|_| self.draw_move());
         }
         if let Plan::CrashInPipeline(_) = *self.scenario.inner_plan() {
@@ -81,13 +83,13 @@ impl World {
             1 => Action::RemoveValidator { place, evidence: Hash([0; 32]) },
             2 => Action::ReplaceValidator { place, validator: self.draw_spare()? },
             3 => {
-                let at = self.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+                let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
                 let validator = self.scenario.validator(at, self.random.index(KEYS_PER_NODE));
                 Action::ReplaceValidator { place, validator }
             }
             4 => {
                 let may_join = |it: &&Member| {
-                    self.index_of(&it.validator.node).is_some_and(|at| self.is_honest(at))
+                    self.identities.index_of(&it.validator.node).is_some_and(|at| self.is_honest(at))
                         || roster.members(shard).any(|current| current == *it)
                 };
                 let mut places: Vec<_> =

@@ -97,9 +97,9 @@ impl Mirror {
 
 impl World {
     pub(crate) fn mirror_tick(&mut self) {
-        self.schedule(TICK_US, SimEvent::MirrorTick);
+        self.queue.schedule(TICK_US, SimEvent::MirrorTick);
         // A recovery may abandon their positions.
-        if self.is_recovering() {
+        if self.recoveries.is_recovering() {
             self.mirrors = Mirrors::default();
             return;
         }

@@ -2,6 +2,7 @@
 
 use crate::checkers::{CheckResult, Promise, ensure};
 use crate::report::MoveCounts;
+use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
 use crate::world::World;
 use std::collections::VecDeque;
@@ -25,11 +26,17 @@ pub(crate) struct MoveWorkload {
     steps: u64,
 }
 
+impl Scenario {
+    pub(crate) fn is_crash_sweep(&self) -> bool {
+        matches!(self.inner_plan(), Plan::CrashInMove { .. })
+    }
+}
+
 impl World {
     /// Draws a move or a cancellation. The root group may still refuse it, since it may have moved on.
     pub(crate) fn draw_move(&mut self) -> Option<Action> {
         let directory = std::sync::Arc::clone(&self.directory);
-        let action = if self.is_crash_sweep() {
+        let action = if self.scenario.is_crash_sweep() {
             let half = SlotAssignment { first: 0, last: SLOTS / 4, to: GroupId(2) };
             Action::MoveSlots { ranges: vec![half] }
         } else if self.random.chance(4) {
@@ -47,10 +54,6 @@ impl World {
             Action::MoveSlots { ranges: vec![SlotAssignment { first, last, to }] }
         };
         directory.check_moves(&action).is_ok().then_some(action)
-    }
-
-    pub(crate) fn is_crash_sweep(&self) -> bool {
-        matches!(self.scenario.inner_plan(), Plan::CrashInMove { .. })
     }
 
     /// Remembers a new transaction, and often submits an earlier one again.

@@ -121,13 +121,13 @@ impl World {
     /// Approves the planned change until it has reached `version`, and then plans the next.
     fn pursue_plan(&mut self, version: u64) {
         let is_random = matches!(*self.scenario.inner_plan(), Plan::Drawn | Plan::Pruning(_));
-        if is_random && self.now_us < FIRST && self.scenario.seed % 4 < 2 {
+        if is_random && self.queue.now_us() < FIRST && self.scenario.seed % 4 < 2 {
             return;
         }
         let planned = self.operators.planned.as_ref();
         if planned.is_some_and(|change| change.version <= version) {
-            let awaits_move = self.is_crash_sweep() && !self.directory.has_moves();
-            if !(is_random || awaits_move) || self.is_settling {
+            let awaits_move = self.scenario.is_crash_sweep() && !self.directory.has_moves();
+            if !(is_random || awaits_move) || self.progress.is_settling() {
                 return;
             }
             self.plan_change();
@@ -141,7 +141,7 @@ impl World {
     }
 
     fn submit_approvals(&mut self, change: &Change, operators: std::ops::Range<usize>) {
-        let wall_ms = self.wall_ms();
+        let wall_ms = self.queue.wall_ms();
         for index in operators {
             let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
             let present = self.present();
@@ -158,9 +158,9 @@ impl World {
             return;
         }
         self.follow_ageing();
-        let pause = if self.began_us.is_none() { *PAUSE.start() } else { self.random.within(PAUSE) };
-        self.schedule(pause, SimEvent::OperatorTick);
-        let Some(version) = newest.filter(|_| !self.is_recovering()) else { return };
+        let pause = if !self.progress.has_begun() { *PAUSE.start() } else { self.random.within(PAUSE) };
+        self.queue.schedule(pause, SimEvent::OperatorTick);
+        let Some(version) = newest.filter(|_| !self.recoveries.is_recovering()) else { return };
         if self.scenario.has_epochs() && self.operators.target.is_none() {
             return self.pursue_plan(version);
         }

@@ -89,17 +89,17 @@ impl OverloadWatch {
 impl World {
     /// Runs one second of the disturbance.
     pub(crate) fn disturb(&mut self, overload: Overload) {
-        let second = (self.now_us - DISTURBS_AT) / SECOND;
+        let second = (self.queue.now_us() - DISTURBS_AT) / SECOND;
         match overload.disturbance {
             Disturbance::Shortage { percent, seconds } if second < seconds => {
                 let stolen_ns = overload.hardware.cores * percent * 10_000_000;
                 for machine in 0..overload.hardware.machines {
-                    self.machines.occupy(self.now_us, machine, stolen_ns);
+                    self.machines.occupy(self.queue.now_us(), machine, stolen_ns);
                 }
                 if second == 0 {
                     self.submit_put(0, 1);
                 }
-                return self.schedule(SECOND, SimEvent::PlanStep);
+                return self.queue.schedule(SECOND, SimEvent::PlanStep);
             }
             Disturbance::Shortage { .. } => self.submit_put(0, 1),
             Disturbance::LeaderCrash { puts } => {
@@ -112,13 +112,14 @@ impl World {
                 others.into_iter().take(puts).for_each(|at| self.submit_put(at, VALUE_BYTES));
             }
         }
-        self.overload.ended_us = Some(self.now_us);
+        self.overload.ended_us = Some(self.queue.now_us());
     }
 
     fn submit_put(&mut self, at: usize, bytes: usize) {
-        let (salt, key) = (self.next_id(), SecretKey::from_seed(sha256(&[b"witan simulation overload"]).0));
+        let (salt, key) =
+            (self.queue.next_id(), SecretKey::from_seed(sha256(&[b"witan simulation overload"]).0));
         let put = Op::Put { key: Key(format!("overload-{salt}").into_bytes()), value: vec![7; bytes] };
-        let expiry_ms = self.wall_ms() + self.genesis.parameters.max_tx_lifetime_ms * 3 / 4;
+        let expiry_ms = self.queue.wall_ms() + self.genesis.parameters.max_tx_lifetime_ms * 3 / 4;
         let signed = sign(self.genesis.chain(), &key.under(self.scenario.scheme), salt, expiry_ms, vec![put]);
         let transaction = IdentifiedTransaction::from(signed);
         self.overload.pending.insert(transaction.id());
@@ -127,11 +128,14 @@ impl World {
 
     /// Checks the nodes' diagnosis and the deadline, and heals the network once it has recovered.
     pub(crate) fn check_overload(&mut self) {
-        if self.overload().is_none() || self.healed_us.is_some() || self.now_us < DISTURBS_AT {
+        if self.scenario.overload().is_none()
+            || self.progress.is_healed()
+            || self.queue.now_us() < DISTURBS_AT
+        {
             return;
         }
         let (observer, now) = (self.scenario.nodes / 2, self.clocks(self.scenario.nodes / 2));
-        if let Some(status) = self.node(observer).replica(GROUP).map(|replica| replica.status(now)) {
+        if let Some(status) = self.nodes.node(observer).replica(GROUP).map(|replica| replica.status(now)) {
             let timeouts = status.consensus.map_or(0, |engine| engine.consecutive_timeouts);
             self.overload.report.timeouts = self.overload.report.timeouts.max(timeouts);
             let offset = status.clocks_ahead_ms.iter().map(|(_, ms)| ms.unsigned_abs()).max().unwrap_or(0);
@@ -139,7 +143,7 @@ impl World {
                 format!("a node reports a clock offset of {offset} ms, but all clocks are exact")
             }));
         }
-        let Some(waited_us) = self.overload.ended_us.map(|ended| self.now_us - ended) else { return };
+        let Some(waited_us) = self.overload.ended_us.map(|ended| self.queue.now_us() - ended) else { return };
         if self.overload.pending.is_empty() {
             self.overload.report.recovered_after_ms = Some(waited_us / 1_000);
             self.counts = true;

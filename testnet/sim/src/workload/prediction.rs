@@ -78,7 +78,11 @@ impl Scenario {
         let members =
             prospect.members.map(|count| self.groups().map(|group| members_of(group, count)).collect());
         let (members, plan) = (members.unwrap_or_default(), Plan::Prospect(prospect));
-        Scenario { members, plan, followers: 0, scheme: Scheme::StandIn, ..self }
+        Scenario { members, followers: 0, scheme: Scheme::StandIn, ..self.planned(plan) }
+    }
+
+    fn prospect(&self) -> Option<&Prospect> {
+        if let Plan::Prospect(prospect) = self.inner_plan() { Some(prospect) } else { None }
     }
 }
 
@@ -182,14 +186,10 @@ impl fmt::Display for Prediction {
 }
 
 impl World {
-    fn prospect(&self) -> Option<&Prospect> {
-        if let Plan::Prospect(prospect) = self.scenario.inner_plan() { Some(prospect) } else { None }
-    }
-
     pub(crate) fn begin_prediction(&mut self, lasts: Duration) {
-        self.schedule(BEGINS, SimEvent::ClientTick);
-        self.schedule(BEGINS + WARM_UP, SimEvent::PlanStep);
-        self.schedule(BEGINS + WARM_UP + micros(lasts), SimEvent::Heal);
+        self.queue.schedule(BEGINS, SimEvent::ClientTick);
+        self.queue.schedule(BEGINS + WARM_UP, SimEvent::PlanStep);
+        self.queue.schedule(BEGINS + WARM_UP + micros(lasts), SimEvent::Heal);
     }
 
     /// Starts the closed loop, or makes the next open-loop submission.
@@ -204,7 +204,7 @@ impl World {
             Offered::OneByOne => groups.into_iter().for_each(|group| self.submit_load(group, 1)),
             Offered::Rate(rate) => {
                 let at_once = (rate / SUBMISSIONS_PER_SECOND).clamp(1, MAX_SUBMISSION);
-                self.schedule(at_once * 1_000_000 / rate.max(1), SimEvent::ClientTick);
+                self.queue.schedule(at_once * 1_000_000 / rate.max(1), SimEvent::ClientTick);
                 if let Some(group) = groups.get(self.meter.count % groups.len().max(1)) {
                     self.submit_load(*group, at_once);
                 }
@@ -214,12 +214,13 @@ impl World {
 
     /// Submits `count` transactions to the group's next member.
     fn submit_load(&mut self, group: GroupId, count: u64) {
-        let (hosts, groups) = (self.hosts_of(group), self.scenario.groups().count().max(1));
-        let is_one_client = self.prospect().is_some_and(|it| it.offered == Offered::OneByOne);
+        let (hosts, groups) = (self.nodes.hosts_of(group), self.scenario.groups().count().max(1));
+        let is_one_client = self.scenario.prospect().is_some_and(|it| it.offered == Offered::OneByOne);
         let turn = if is_one_client { 0 } else { self.meter.count / groups };
         self.meter.count += 1;
         let Some(at) = hosts.get(turn % hosts.len().max(1)).copied() else { return };
-        let (wall_ms, number, submitted_us) = (self.wall_ms(), self.next_id(), self.now_us);
+        let (wall_ms, number, submitted_us) =
+            (self.queue.wall_ms(), self.queue.next_id(), self.queue.now_us());
         let put = |_| self.clients.put(&mut self.random, wall_ms, group);
         let list: Vec<IdentifiedTransaction> = (0..count).filter_map(put).map(Into::into).collect();
         self.meter.open.extend(list.iter().map(|known| (known.id(), number)));
@@ -229,25 +230,25 @@ impl World {
 
     /// Records a commit notification and, in a closed loop, replaces each completed submission.
     pub(crate) fn meter_commit(&mut self, at: usize, commit: &BlockCommit) {
-        let Some(offered) = self.prospect().map(|prospect| prospect.offered) else { return };
-        let ended = self.meter.committed(at, self.now_us, commit);
+        let Some(offered) = self.scenario.prospect().map(|prospect| prospect.offered) else { return };
+        let ended = self.meter.committed(at, self.queue.now_us(), commit);
         let count = match offered {
             Offered::UnderWay(_) => MAX_SUBMISSION,
             Offered::OneByOne => 1,
             Offered::Rate(_) => return,
         };
-        if self.healed_us.is_none() {
+        if !self.progress.is_healed() {
             ended.into_iter().for_each(|group| self.submit_load(group, count));
         }
     }
 
     /// Updates each node's batching delay factor from its CPU load, as the real node does.
     pub(crate) fn update_batch_delay(&mut self) {
-        if self.prospect().is_none() {
+        if self.scenario.prospect().is_none() {
             return;
         }
         for at in 0..self.nodes.len() {
-            let shortage = self.machines.shortage(self.now_us, at, CHECK_INTERVAL_US);
+            let shortage = self.machines.shortage(self.queue.now_us(), at, CHECK_INTERVAL_US);
             self.with_host(at, |host, now| {
                 shortage.into_iter().for_each(|waited| host.on_cpu_pressure(now.tick, waited));
                 host.update_stretch(now);
@@ -261,7 +262,7 @@ impl World {
 
     /// Ends the warm-up and starts measuring.
     pub(crate) fn begin_to_measure(&mut self) {
-        self.meter.since = Some((self.now_us, self.blocks()));
+        self.meter.since = Some((self.queue.now_us(), self.blocks()));
         self.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
         self.meter.work = Work::default();
         self.machines.used();
@@ -269,9 +270,9 @@ impl World {
 
     /// Ends the measurement and computes the prediction.
     pub(crate) fn finish_prediction(&mut self) -> Option<Prediction> {
-        let cores = self.prospect()?.hardware.cores.max(1);
+        let cores = self.scenario.prospect()?.hardware.cores.max(1);
         let (since_us, blocks) = self.meter.since?;
-        let us = self.now_us.saturating_sub(since_us).max(1);
+        let us = self.queue.now_us().saturating_sub(since_us).max(1);
         let latencies = self.meter.latencies_us.take()?;
         let millis =
             |quantile| Duration::from_micros(latencies.value_at_quantile(quantile)).as_secs_f64() * 1e3;

@@ -40,13 +40,34 @@ pub(crate) struct ReadWorkload {
     pending: BTreeMap<(usize, u64), Pending>,
 }
 
+impl ReadWorkload {
+    /// Reads a cut as the node does from its stores. Returns `None` if a TTL has ended.
+    fn entries(&self, cut: &Cut, signed: &SignedTransaction) -> Option<Vec<Read>> {
+        let read = |key: Key| {
+            let (group, point) = cut.owner(&key)?;
+            let entry = cut.read(&key, self.checker.stored(&key, group, point.height)).ok()?;
+            Some(Read { key, entry })
+        };
+        keys(&signed.transaction).map(|key| read(key.into_owned())).collect()
+    }
+
+    /// Forgets the reads of a node that has crashed.
+    pub(crate) fn cancel_reads(&mut self, at: usize) {
+        for (_, pending) in self.pending.extract_if((at, 0)..=(at, u64::MAX), |_, _| true) {
+            if let Pending::Strict(number, ..) = pending {
+                self.checker.cancel(number);
+            }
+        }
+    }
+}
+
 impl World {
     pub(crate) fn read_tick(&mut self) {
-        if self.healed_us.is_some() {
+        if self.progress.is_healed() {
             return;
         }
         let pause = self.random.within(1..=PAUSE_US);
-        self.schedule(pause, SimEvent::ReadTick);
+        self.queue.schedule(pause, SimEvent::ReadTick);
         if self.random.chance(SCAN_PERCENT) {
             self.scan();
         } else {
@@ -67,8 +88,8 @@ impl World {
             let contracts = transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer));
             let counts = contracts.map(|contract| event_count_key(&contract));
             let keys = keys(transaction).map(|key| key.into_owned()).chain(counts).collect();
-            if self.healed_us.is_none() && self.random.chance(FOLLOW_UP_PERCENT) {
-                self.schedule(0, SimEvent::Read(keys));
+            if !self.progress.is_healed() && self.random.chance(FOLLOW_UP_PERCENT) {
+                self.queue.schedule(0, SimEvent::Read(keys));
             }
         }
     }
@@ -76,7 +97,7 @@ impl World {
     /// Draws an honest node, unless it is down or paused.
     fn reader(&mut self) -> Option<usize> {
         let at = self.random.pick(&self.honest().collect::<Vec<_>>())?;
-        (self.node(at).process.is_some() && !self.faults.is_paused(self.home(at))).then_some(at)
+        (self.nodes.node(at).process.is_some() && !self.faults.is_paused(self.home(at))).then_some(at)
     }
 
     pub(crate) fn read_strictly(&mut self, keys: Vec<Key>) {
@@ -86,15 +107,15 @@ impl World {
     }
 
     fn read_at(&mut self, at: usize, keys: Vec<Key>) -> Option<()> {
-        let (wall_ms, number) = (self.wall_ms(), self.next_id());
+        let (wall_ms, number) = (self.queue.wall_ms(), self.queue.next_id());
         let transaction = self.clients.read_of(&mut self.random, wall_ms, &keys)?;
         let id =
             self.with_host(at, |host, now| host.read(now, Subject::Keys(keys.iter().cloned().collect())))?;
         self.record(&transaction);
         self.reads.checker.begin(number, keys);
         // A node that lacks a shard always needs the transaction.
-        let hosts_all = self.directory.shards().all(|shard| self.hosts(at, shard));
-        let is_calm = self.now_us < CALM_US && hosts_all;
+        let hosts_all = self.directory.shards().all(|shard| self.nodes.hosts(at, shard));
+        let is_calm = self.queue.now_us() < CALM_US && hosts_all;
         self.reads.pending.insert((at, id), Pending::Strict(number, transaction, is_calm));
         Some(())
     }
@@ -121,7 +142,7 @@ impl World {
     pub(crate) fn on_answer(&mut self, at: usize, id: u64, cut: Result<Cut, NoCut>, clock_ms: u64) {
         let verdict = match (self.reads.pending.remove(&(at, id)), cut) {
             (Some(Pending::Strict(number, transaction, is_calm)), cut) => {
-                let entries = cut.ok().and_then(|cut| self.entries(&cut, &transaction));
+                let entries = cut.ok().and_then(|cut| self.reads.entries(&cut, &transaction));
                 let counts = &mut self.reads.counts;
                 counts.calm += u64::from(is_calm);
                 counts.calm_polled += u64::from(is_calm && entries.is_some());
@@ -142,21 +163,11 @@ impl World {
         }));
     }
 
-    /// Reads a cut as the node does from its stores. Returns `None` if a TTL has ended.
-    fn entries(&self, cut: &Cut, signed: &SignedTransaction) -> Option<Vec<Read>> {
-        let read = |key: Key| {
-            let (group, point) = cut.owner(&key)?;
-            let entry = cut.read(&key, self.reads.checker.stored(&key, group, point.height)).ok()?;
-            Some(Read { key, entry })
-        };
-        keys(&signed.transaction).map(|key| read(key.into_owned())).collect()
-    }
-
     fn fall_back(&mut self, number: u64, transaction: SignedTransaction) {
         self.reads.checker.cancel(number);
         self.reads.counts.fallbacks += 1;
         // All of them would keep the few keys locked throughout a fault.
-        if self.healed_us.is_none() && self.random.chance(10) {
+        if !self.progress.is_healed() && self.random.chance(10) {
             self.submit_to_owner(transaction.into());
         }
     }
@@ -176,7 +187,7 @@ impl World {
         let (outcome, expires_at_ms) =
             (TransactionOutcome::Applied { reads }, signed.transaction.expires_at_ms);
         let receipt = Receipt { id: signed.id(), expires_at_ms, index: 0, outcome, participants: Vec::new() };
-        self.recorder.complete(self.now_us, self.conservation.issued, &receipt)
+        self.recorder.complete(self.queue.now_us(), self.conservation.issued, &receipt)
     }
 
     fn check_scan(&mut self, at: usize, earlier: usize, cut: Cut) -> CheckResult {
@@ -204,14 +215,5 @@ impl World {
         self.reads.counts.scans += 1;
         checker.check_scan(&heights, earlier, &rows)?;
         self.audit(rows.iter())
-    }
-
-    /// Forgets the reads of a node that has crashed.
-    pub(crate) fn cancel_reads(&mut self, at: usize) {
-        for (_, pending) in self.reads.pending.extract_if((at, 0)..=(at, u64::MAX), |_, _| true) {
-            if let Pending::Strict(number, ..) = pending {
-                self.reads.checker.cancel(number);
-            }
-        }
     }
 }

@@ -4,6 +4,7 @@
 //! one. Then shards are added, emptied, refilled and drained in any order.
 
 use crate::checkers::{Promise, ensure};
+use crate::scenario::Scenario;
 use crate::scenario::shape::Shape;
 use crate::world::World;
 use witan_ledger::shards::ShardStage;
@@ -16,18 +17,21 @@ const AGEING_US: u64 = 15_000_000;
 /// The longest that the first disaster waits for drains, in paced microseconds.
 const DRAINS_US: u64 = 25_000_000;
 
-impl World {
+impl Scenario {
     fn first_free(&self) -> GroupId {
-        self.scenario.shape().map_or(GroupId::ROOT, |shape| shape.first_free)
+        self.shape().map_or(GroupId::ROOT, |shape| shape.first_free)
     }
+}
 
+impl World {
     fn ageing_shards(&self) -> impl Iterator<Item = GroupId> {
         self.directory.shards().filter(|it| it.0 > self.scenario.shards)
     }
 
     pub(crate) fn is_ageing(&self) -> bool {
-        self.began_us.is_none()
-            && (self.directory.next_group() < self.first_free() || self.ageing_shards().next().is_some())
+        !self.progress.has_begun()
+            && (self.directory.next_group() < self.scenario.first_free()
+                || self.ageing_shards().next().is_some())
     }
 
     /// Starts clients and faults once the network has aged.
@@ -42,14 +46,14 @@ impl World {
                 let stages: Vec<_> = self.ageing_shards().map(|it| (it, self.directory.stage(it))).collect();
                 format!("added shards do not start and retire on a healthy network: {stages:?}")
             }));
-        } else if self.began_us.is_none() {
+        } else if !self.progress.has_begun() {
             self.begin_workload();
         }
     }
 
     pub(super) fn draw_ageing(&mut self) -> Option<Action> {
         let (group, shards) = (self.directory.next_group(), self.ageing_shards().collect::<Vec<_>>());
-        if group < self.first_free() && shards.len() < AGEING_SHARDS {
+        if group < self.scenario.first_free() && shards.len() < AGEING_SHARDS {
             let places = vec![self.random.pick(&self.directory.roster().validators)?.place];
             return Some(Action::AddShard { group, engine: self.random.pick(&EngineKind::ALL)?, places });
         }
@@ -59,7 +63,8 @@ impl World {
 
     /// Whether fewer shards have retired under load than the shape asks for.
     pub(crate) fn lacks_drains(&self) -> bool {
-        let is_aged = |group: &GroupId| (self.scenario.shards + 1..self.first_free().0).contains(&group.0);
+        let is_aged =
+            |group: &GroupId| (self.scenario.shards + 1..self.scenario.first_free().0).contains(&group.0);
         let drained = self.directory.retired().filter(|it| !is_aged(it)).count();
         self.scenario.shape().is_some_and(|shape| drained < shape.drains) && self.paced_us() < DRAINS_US
     }

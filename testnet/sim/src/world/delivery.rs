@@ -23,11 +23,12 @@ impl World {
                 if self.exits_on_disk_fault(at) => {}
             NodeEvent::Disk(work) => self.ledger_writer_event(at, work),
             NodeEvent::Replica(group, ReplicaEvent::LogSynced) => self.log_synced(at, group),
-            event if self.faults.is_paused(self.home(at)) => self.node(at).paused_events.push(event),
+            event if self.faults.is_paused(self.home(at)) => self.nodes.node(at).paused_events.push(event),
             // The replica would take the sender for connected, and no disconnect would follow.
             NodeEvent::Message(Packet { from, .. })
                 if self.recoveries.absent.contains(&from)
                     && self
+                        .nodes
                         .node(at)
                         .process
                         .as_ref()
@@ -51,31 +52,36 @@ impl World {
             ReplicaEvent::LogSynced | ReplicaEvent::Envelope(_) => {}
             ReplicaEvent::Timer { timer, setting } => self.timer(at, group, timer, setting),
             ReplicaEvent::Durable(seq) => {
-                self.trace.event_in(self.now_us, at, group, TraceEvent::RecordsDurable(seq));
+                self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::RecordsDurable(seq));
                 self.step(at, group, Event::Durable(seq));
             }
             ReplicaEvent::BatchesDurable(number) => {
-                self.trace.event_in(self.now_us, at, group, TraceEvent::BatchesDurable(number));
+                self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::BatchesDurable(number));
                 self.step(at, group, Event::BatchesDurable(number));
             }
             ReplicaEvent::Written(seq) => {
-                self.trace.event_in(self.now_us, at, group, TraceEvent::LedgerWritten(seq));
+                self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::LedgerWritten(seq));
                 self.step(at, group, Event::Written(seq));
                 self.crash_point(at, Step::BlockTold);
             }
             ReplicaEvent::LedgerDurable(seq) => {
-                self.trace.event_in(self.now_us, at, group, TraceEvent::LedgerDurable(seq));
+                self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::LedgerDurable(seq));
                 self.step(at, group, Event::LedgerDurable(seq));
                 self.crash_point(at, Step::LedgerTold);
             }
             ReplicaEvent::RequestExpired(id) => {
-                if self.is_outstanding(at, id) {
-                    self.trace.event_in(self.now_us, at, group, TraceEvent::RequestFailed);
+                if self.nodes.is_outstanding(at, id) {
+                    self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::RequestFailed);
                     self.with_host(at, |host, now| host.on_request_failed(now, id));
                 }
             }
             ReplicaEvent::Rejoin => {
-                self.trace.event_in(self.now_us, at, group, TraceEvent::Fault("asks to rejoin".into()));
+                self.trace.event_in(
+                    self.queue.now_us(),
+                    at,
+                    group,
+                    TraceEvent::Fault("asks to rejoin".into()),
+                );
                 self.step(at, group, Event::Rejoin);
             }
             ReplicaEvent::Answer { id, cut, .. } if self.scenario.shape().is_some() => {
@@ -92,11 +98,11 @@ impl World {
 
     /// Delivers an envelope from another local group, unless it triggers this node's planned crash.
     fn envelope(&mut self, at: usize, group: GroupId, envelope: Arc<Envelope>) {
-        let incarnation = self.node(at).incarnation;
+        let incarnation = self.nodes.node(at).incarnation;
         self.count_crossing();
-        if self.node(at).incarnation == incarnation {
+        if self.nodes.node(at).incarnation == incarnation {
             let line = TraceEvent::Envelope(envelope.source(), envelope.contents.first);
-            self.trace.event_in(self.now_us, at, group, line);
+            self.trace.event_in(self.queue.now_us(), at, group, line);
             self.step(at, group, Event::Envelope(envelope));
         }
     }
@@ -105,38 +111,31 @@ impl World {
         self.with_host(at, |host, now| host.step(now, group, event));
     }
 
-    fn is_outstanding(&mut self, at: usize, request: u64) -> bool {
-        self.node(at)
-            .process
-            .as_ref()
-            .is_some_and(|process| process.host.requests().any(|(id, _)| id == request))
-    }
-
     fn message(&mut self, at: usize, packet: Packet) {
         let line = TraceEvent::Message {
             from: packet.from,
             delivery: packet.delivery,
             bytes: Arc::clone(&packet.bytes),
         };
-        self.trace.event_in(self.now_us, at, packet.group, line);
-        self.messages += 1;
-        if !matches!(packet.delivery, Delivery::Response(id) if !self.is_outstanding(at, id)) {
+        self.trace.event_in(self.queue.now_us(), at, packet.group, line);
+        self.tally.messages += 1;
+        if !matches!(packet.delivery, Delivery::Response(id) if !self.nodes.is_outstanding(at, id)) {
             self.receive(at, packet);
         }
     }
 
     /// Delivers verified messages in order, unless the node crashes partway.
     pub(crate) fn deliver_verified(&mut self, at: usize, all: Vec<Verified>) {
-        let incarnation = self.node(at).incarnation;
+        let incarnation = self.nodes.node(at).incarnation;
         for verified in all {
-            if self.node(at).incarnation == incarnation {
+            if self.nodes.node(at).incarnation == incarnation {
                 self.on_verified(at, verified);
             }
         }
     }
 
     fn on_verified(&mut self, at: usize, (Packet { from, group, delivery, .. }, result): Verified) {
-        let Some(sender) = self.ids.get(from).copied() else { return };
+        let Some(sender) = self.identities.id(from) else { return };
         let message = match result {
             Ok(message) => message,
             Err(why) => {
@@ -149,12 +148,12 @@ impl World {
             }
         };
         // A cross-group envelope may trigger this node's planned crash.
-        let incarnation = self.node(at).incarnation;
+        let incarnation = self.nodes.node(at).incarnation;
         if message.is_envelope() {
             self.count_crossing();
         }
         match delivery {
-            _ if self.node(at).incarnation != incarnation => {}
+            _ if self.nodes.node(at).incarnation != incarnation => {}
             Delivery::OneWay => self.step(at, group, Event::Message(Source::Node(sender), message)),
             Delivery::Gossip => self.step(at, group, Event::Message(Source::Gossip(sender), message)),
             Delivery::Response(id) => {
@@ -172,11 +171,11 @@ impl World {
     }
 
     fn timer(&mut self, at: usize, group: GroupId, timer: Timer, setting: u64) {
-        let Some(process) = &mut self.node(at).process else { return };
+        let Some(process) = &mut self.nodes.node(at).process else { return };
         let key = (group, timer);
         if process.timers.get(&key) == Some(&setting) {
             process.timers.remove(&key);
-            self.trace.event_in(self.now_us, at, group, TraceEvent::Timer(key.1.clone()));
+            self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::Timer(key.1.clone()));
             self.step(at, group, Event::Timer(key.1));
         }
     }
@@ -190,9 +189,9 @@ impl World {
 
     fn submit(&mut self, at: usize, group: GroupId, transaction: IdentifiedTransaction) {
         let id = transaction.id();
-        self.trace.event_in(self.now_us, at, group, TraceEvent::Client(id));
+        self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::Client(id));
         self.admit(at, group, vec![transaction.clone()]);
-        let waits = self.node(at).process.as_ref().is_some_and(|process| process.host.is_pending(&id));
+        let waits = self.nodes.node(at).process.as_ref().is_some_and(|process| process.host.is_pending(&id));
         let liveness = self.checkers(group).liveness.as_ref();
         // Retry if the transaction was not admitted, for example because the mempool is full.
         if !waits && liveness.is_some_and(|liveness| liveness.misses(at, &id)) {

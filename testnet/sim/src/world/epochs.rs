@@ -95,7 +95,7 @@ impl World {
     /// Checks that an epoch lists only logs that their honest owners have stored.
     fn check_logs_stored(&self, terms: &Terms) -> CheckResult {
         let early = terms.seats().find_map(|(member, log)| {
-            let at = self.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+            let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
             (!self.nodes.get(at)?.groups.get(&terms.record.group)?.disk.has_stored(log)).then_some(at)
         });
         ensure(Promise::WriteAhead, early.is_none(), || {
@@ -109,7 +109,8 @@ impl World {
         if let Ok(Message::Engine(_) | Message::Shares { .. } | Message::BatchHeld { .. }) =
             Message::decode(bytes)
         {
-            let (id, durable) = (self.scenario.node_id(at), self.hosted(at, group).disk.durable_sealed_tip());
+            let (id, durable) =
+                (self.scenario.node_id(at), self.nodes.hosted(at, group).disk.durable_sealed_tip());
             let verdict = self.checkers(group).epochs.signs((at, id), epoch, durable);
             self.record_group_result(group, verdict);
         }
@@ -125,14 +126,14 @@ impl World {
         if group == GroupId::ROOT {
             self.unsupported.insert(at, protocol);
             let is_everywhere = self.honest().all(|at| self.unsupported.contains_key(&at));
-            self.done |= is_everywhere;
+            self.progress.finish_if(is_everywhere);
         }
     }
 
     /// Returns an honest member of an epoch whose disk lacks the log that the epoch lists.
     pub(crate) fn member_without_log(&self, terms: &Terms) -> Option<usize> {
         terms.seats().find_map(|(member, listed)| {
-            let at = self.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+            let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
             let disk = &self.nodes.get(at)?.groups.get(&terms.record.group)?.disk;
             (disk.log_id() != Some(listed)).then_some(at)
         })
@@ -140,7 +141,8 @@ impl World {
 
     /// Checks a node that reports a lost vote. If the latest epoch lists its log, a rejoin would cost it that vote.
     pub(crate) fn check_really_lost(&mut self, at: usize, group: GroupId) {
-        let (id, log) = (self.scenario.node_id(at), self.status(at, group).and_then(|status| status.log));
+        let (id, log) =
+            (self.scenario.node_id(at), self.nodes.status(at, group).and_then(|status| status.log));
         let is_listed = self.directory.record(group).is_some_and(|record| {
             record.terms.seats().any(|(member, listed)| member.validator.node == id && Some(listed) == log)
         });
@@ -173,8 +175,9 @@ impl World {
     /// Describes every replica's epoch and standing, for the report of a stalled run.
     pub(crate) fn describe_epochs(&self) -> String {
         let describe = |group, at| {
-            let status = self.status(at, group)?;
-            let members = status.epoch.members.iter().filter_map(|member| self.index_of(&member.node));
+            let status = self.nodes.status(at, group)?;
+            let members =
+                status.epoch.members.iter().filter_map(|member| self.identities.index_of(&member.node));
             Some(format!(
                 "\n  group {group} on node {at}: epoch {} of {:?} under {}, {:?}, executed {}, sealed {}, view {:?}",
                 status.epoch.epoch,
@@ -195,7 +198,7 @@ impl World {
                 "\n  group {group} in the root group: epoch {}, {}, awaits the enrolment of {:?}",
                 record.terms.epoch(),
                 if record.is_open { "open" } else { "not open" },
-                awaited.map(|member| self.index_of(&member.validator.node)).collect::<Vec<_>>(),
+                awaited.map(|member| self.identities.index_of(&member.validator.node)).collect::<Vec<_>>(),
             ))
         };
         self.live_groups().into_iter().flat_map(|group| nodes(group).chain(listed(group))).collect()

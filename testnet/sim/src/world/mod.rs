@@ -3,7 +3,10 @@
 mod contracts;
 mod delivery;
 mod epochs;
+mod identities;
 mod phases;
+mod progress;
+mod queue;
 mod sampling;
 
 use crate::checkers::Ownership;
@@ -22,16 +25,16 @@ use crate::faults::timetable::{Course, TimetableEvent};
 use crate::host::disk::Disk;
 use crate::host::hardware::Machines;
 use crate::host::ledger_writer::LedgerWriter;
-use crate::host::node::{Hosted, Node};
+use crate::host::node::{Hosted, Node, Nodes};
 use crate::host::signer::{SignerEvent, SignerNews, Signers};
 use crate::host::state_sync::SyncEvent;
 use crate::random::Random;
 use crate::recovery::Recoveries;
 use crate::report::Violation;
 use crate::report::trace::Trace;
+use crate::scenario::Scenario;
 use crate::scenario::delays::Delays;
 use crate::scenario::plan::{Plan, StallWatch};
-use crate::scenario::{GENESIS_MS, Scenario};
 use crate::workload::clients::Clients;
 use crate::workload::mirrors::Mirrors;
 use crate::workload::moves::MoveWorkload;
@@ -39,6 +42,9 @@ use crate::workload::operators::SimOperators;
 use crate::workload::overload::OverloadWatch;
 use crate::workload::prediction::{LoadMeter, Prediction};
 use crate::workload::reads::ReadWorkload;
+use identities::Identities;
+use progress::Progress;
+use queue::EventQueue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +55,7 @@ use witan_replica::attack::Attack;
 use witan_replica::host::NoCut;
 use witan_replica::host::inbound::Size;
 use witan_replica::{Now, Timer, WriteSeq};
-use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, SecretKey};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key};
 
 /// Interval of the periodic checks, in microseconds.
 pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
@@ -184,6 +190,20 @@ impl SimEvent {
     }
 }
 
+/// The counts of events for the report.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) batches: u64,
+    pub(crate) messages: u64,
+    /// Number of cross-group messages that reached a node before the heal.
+    pub(crate) crossings: u64,
+    pub(crate) crashes: u64,
+    pub(crate) pruned_blocks: u64,
+    pub(crate) state_syncs: u64,
+    pub(crate) resumed_syncs: u64,
+    pub(crate) rejected_parts: u64,
+}
+
 /// The complete state of a run.
 #[derive(Debug)]
 pub(crate) struct World {
@@ -192,18 +212,13 @@ pub(crate) struct World {
     /// The newest directory that an honest node has executed.
     pub(crate) directory: Arc<Directory>,
     pub(crate) random: Random,
-    pub(crate) now_us: u64,
-    /// The time at which clients and faults started.
-    pub(crate) began_us: Option<u64>,
     pub(crate) delays: Delays,
     pub(crate) machines: Machines,
-    queue: BTreeMap<(u64, u64), SimEvent>,
-    /// A counter that breaks ties in the event queue and provides unique IDs.
-    pub(crate) last_id: u64,
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) ids: Vec<NodeId>,
-    /// The validator keys of each machine.
-    pub(crate) keys: Vec<Vec<SecretKey>>,
+    pub(crate) queue: EventQueue,
+    pub(crate) progress: Progress,
+    pub(crate) tally: Tally,
+    pub(crate) nodes: Nodes,
+    pub(crate) identities: Identities,
     pub(crate) signers: Signers,
     pub(crate) epoch_faults: EpochFaults,
     /// The protocol version that each node has reported as unsupported.
@@ -231,8 +246,6 @@ pub(crate) struct World {
     pub(crate) recoveries: Recoveries,
     pub(crate) stall: StallWatch,
     pub(crate) crash_points: CrashPoints,
-    /// Number of cross-group messages that reached a node before the heal.
-    pub(crate) crossings: u64,
     /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
     /// `OfferOnce` mutant.
     pub(crate) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
@@ -243,24 +256,8 @@ pub(crate) struct World {
     pub(crate) overload: OverloadWatch,
     /// The result of a prediction run.
     pub(crate) prediction: Option<Prediction>,
-    /// The time at which all faults healed.
-    pub(crate) healed_us: Option<u64>,
     pub(crate) counts: bool,
-    pub(crate) batches: u64,
-    pub(crate) messages: u64,
-    pub(crate) crashes: u64,
-    pub(crate) pruned_blocks: u64,
-    pub(crate) state_syncs: u64,
-    pub(crate) resumed_syncs: u64,
-    pub(crate) rejected_parts: u64,
-    /// Whether the faults of a pruning run have ended.
-    pub(crate) is_settling: bool,
     pub(crate) violation: Option<Violation>,
-    /// Whether every group has recovered on every honest node after the heal.
-    pub(crate) recovered: bool,
-    /// The groups that were healthy at some point after the heal.
-    pub(crate) recovered_groups: BTreeSet<GroupId>,
-    pub(crate) done: bool,
 }
 
 impl World {
@@ -270,17 +267,15 @@ impl World {
         let places = scenario.attackers();
         let attackers = attackers(&scenario, &places, &genesis);
         let homes: Vec<usize> = (0..scenario.all_nodes()).chain(attackers.twins().originals()).collect();
-        let keys: Vec<_> = (0..scenario.all_nodes()).map(|at| scenario.validator_keys(at)).collect();
-        let public = keys.iter().map(|keys| keys.iter().map(SecretKey::public).collect()).collect();
-        let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
+        let identities = Identities::new(&scenario, &homes);
+        let public = identities.public_keys();
+        let nodes = Nodes::new(homes.iter().map(|home| node(&scenario, *home, &mut random)).collect());
         let client_pause_us = client_pause_us(&scenario, &mut random);
         let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
             signers: Signers::new(&scenario, genesis.chain()),
-            ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
             accountability: Accountability::new(public, scenario.scheme, accusable(&scenario, &places)),
             attackers,
-            keys,
             epoch_faults: EpochFaults::default(),
             unsupported: BTreeMap::new(),
             clients: Clients::new(&scenario, &genesis),
@@ -299,20 +294,19 @@ impl World {
             recoveries: Recoveries::new(&scenario),
             stall: StallWatch::default(),
             crash_points: CrashPoints::default(),
-            crossings: 0,
             offered: BTreeSet::new(),
             trace: Trace::new(scenario.possible().map(|group| (group, scenario.adapter(group))).collect()),
             delays: scenario.delays(),
             machines: scenario.machines(),
             faults: Faults::new(scenario.all_nodes()),
             directory: Arc::new(Directory::first(&genesis)),
+            queue: EventQueue::new(scenario.pace()),
+            progress: Progress::default(),
+            tally: Tally::default(),
+            identities,
             scenario,
             genesis,
             random,
-            now_us: 0,
-            began_us: None,
-            queue: BTreeMap::new(),
-            last_id: 0,
             nodes,
             links: BTreeMap::new(),
             course: Course::default(),
@@ -320,20 +314,8 @@ impl World {
             meter: LoadMeter::default(),
             overload: OverloadWatch::default(),
             prediction: None,
-            healed_us: None,
             counts: false,
-            batches: 0,
-            messages: 0,
-            crashes: 0,
-            pruned_blocks: 0,
-            state_syncs: 0,
-            resumed_syncs: 0,
-            rejected_parts: 0,
-            is_settling: false,
             violation: None,
-            recovered: false,
-            recovered_groups: BTreeSet::new(),
-            done: false,
         }
     }
 
@@ -343,14 +325,13 @@ impl World {
         self.adopt_directory();
         self.apply_faults();
         self.begin_plan();
-        self.schedule(1_000_000, SimEvent::PeriodicCheck);
+        self.queue.schedule(1_000_000, SimEvent::PeriodicCheck);
         for at in self.attackers.amnesiacs() {
-            self.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
+            self.queue.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
         }
-        let survives = self.expects_fork();
-        while !self.done && (survives || self.violation.is_none()) {
-            let Some(((at, _), event)) = self.queue.pop_first() else { return };
-            self.now_us = at;
+        let survives = self.scenario.expects_fork();
+        while !self.progress.is_done() && (survives || self.violation.is_none()) {
+            let Some(event) = self.queue.advance() else { return };
             self.dispatch(event);
         }
         if self.violation.is_none() && self.unsupported.is_empty() {
@@ -358,44 +339,15 @@ impl World {
         }
     }
 
-    pub(crate) fn next_id(&mut self) -> u64 {
-        self.last_id += 1;
-        self.last_id
-    }
-
-    pub(crate) fn schedule(&mut self, us: u64, event: SimEvent) {
-        let number = self.next_id();
-        let us = if event.is_paced() { us.saturating_mul(self.scenario.pace()) } else { us };
-        self.queue.insert((self.now_us.saturating_add(us), number), event);
-    }
-
     /// Schedules an event for a node. A crash cancels it.
     pub(crate) fn schedule_node(&mut self, us: u64, at: usize, event: NodeEvent) {
-        let incarnation = self.node(at).incarnation;
-        self.schedule(us, SimEvent::Node(at, incarnation, event));
+        let incarnation = self.nodes.node(at).incarnation;
+        self.queue.schedule(us, SimEvent::Node(at, incarnation, event));
     }
 
     /// Schedules an event for one group of a node. A crash cancels it.
     pub(crate) fn schedule_replica(&mut self, us: u64, at: usize, group: GroupId, event: ReplicaEvent) {
         self.schedule_node(us, at, NodeEvent::Replica(group, event));
-    }
-
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "node indexes come from this world, which never removes a node"
-    )]
-    pub(crate) fn node(&mut self, at: usize) -> &mut Node {
-        &mut self.nodes[at]
-    }
-
-    /// Returns a node's state for a group that it hosts.
-    pub(crate) fn hosted(&mut self, at: usize, group: GroupId) -> &mut Hosted {
-        self.node(at).groups.get_mut(&group).expect("the node hosts this group")
-    }
-
-    /// Whether a node hosts a group.
-    pub(crate) fn hosts(&self, at: usize, group: GroupId) -> bool {
-        self.nodes.get(at).is_some_and(|node| node.groups.contains_key(&group))
     }
 
     /// Returns the groups that a node hosts, including retired shards.
@@ -411,11 +363,6 @@ impl World {
             .map(|(group, _)| group)
             .filter(|group| self.checkers.contains_key(group))
             .collect()
-    }
-
-    /// Returns the nodes that host a group.
-    pub(crate) fn hosts_of(&self, group: GroupId) -> Vec<usize> {
-        (0..self.nodes.len()).filter(|at| self.hosts(*at, group)).collect()
     }
 
     /// Returns a group's checkers.
@@ -445,7 +392,7 @@ impl World {
             if self.scenario.recovers() {
                 what += &self.describe_recoveries();
             }
-            let (at_ms, events) = (self.now_us / 1_000, self.trace.newest());
+            let (at_ms, events) = (self.queue.now_us() / 1_000, self.trace.newest());
             self.violation = Some(Violation { promise, what, at_ms, events });
         }
     }
@@ -460,13 +407,13 @@ impl World {
     fn dispatch(&mut self, event: SimEvent) {
         match event {
             SimEvent::Node(at, incarnation, event) => {
-                match self.machines.charge(self.now_us, self.home(at), &event) {
+                match self.machines.charge(self.queue.now_us(), self.home(at), &event) {
                     0 => self.dispatch(SimEvent::CpuDone(at, incarnation, event)),
-                    us => self.schedule(us, SimEvent::CpuDone(at, incarnation, event)),
+                    us => self.queue.schedule(us, SimEvent::CpuDone(at, incarnation, event)),
                 }
             }
             SimEvent::CpuDone(at, incarnation, event) => {
-                if self.node(at).incarnation == incarnation {
+                if self.nodes.node(at).incarnation == incarnation {
                     self.deliver(at, event);
                 }
             }
@@ -482,8 +429,8 @@ impl World {
                 self.counts = true;
                 self.prediction = self.finish_prediction();
                 // A chain that forked as expected cannot recover, so skip the liveness check.
-                self.done = self.violation.is_some();
-                if !self.done {
+                self.progress.finish_if(self.violation.is_some());
+                if !self.progress.is_done() {
                     self.heal();
                 }
             }
@@ -504,21 +451,16 @@ impl World {
 
     /// Returns a node's monotonic and wall-clock time.
     pub(crate) fn clocks(&mut self, at: usize) -> Now {
-        let skew = self.node(at).skew_ms.saturating_add(self.faults.skew(self.home(at)));
-        let wall_ms = self.wall_ms().saturating_add_signed(skew);
-        let now_us = self.now_us;
-        let started = self.node(at).process.as_ref().map_or(now_us, |process| process.started_us);
+        let skew = self.nodes.node(at).skew_ms.saturating_add(self.faults.skew(self.home(at)));
+        let wall_ms = self.queue.wall_ms().saturating_add_signed(skew);
+        let now_us = self.queue.now_us();
+        let started = self.nodes.node(at).process.as_ref().map_or(now_us, |process| process.started_us);
         Now { tick: Tick(Duration::from_micros(now_us.saturating_sub(started))), wall_ms }
     }
 
     /// The time since clients and faults started, in the unit of their intervals: microseconds times the run's pace.
     pub(crate) fn paced_us(&self) -> u64 {
-        (self.now_us - self.began_us.unwrap_or(0)) / self.scenario.pace()
-    }
-
-    /// Returns the true wall-clock time. The run starts ten seconds after genesis.
-    pub(crate) fn wall_ms(&self) -> u64 {
-        GENESIS_MS.saturating_add(10_000 + self.now_us / 1_000)
+        (self.queue.now_us() - self.progress.began_us()) / self.scenario.pace()
     }
 }
 

@@ -45,7 +45,7 @@ impl World {
     }
 
     pub(crate) fn client_tick(&mut self) {
-        if self.healed_us.is_some() || (self.is_settling && self.scenario.recovers()) {
+        if self.progress.is_healed() || (self.progress.is_settling() && self.scenario.recovers()) {
             return;
         }
         if let Plan::Prospect(prospect) = self.scenario.inner_plan() {
@@ -53,8 +53,8 @@ impl World {
         }
         // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
         let pause = self.random.within(1..=2 * self.client_pause_us);
-        self.schedule(pause, SimEvent::ClientTick);
-        let wall_ms = self.wall_ms();
+        self.queue.schedule(pause, SimEvent::ClientTick);
+        let wall_ms = self.queue.wall_ms();
         // Like the choice of a workload, this draws nothing in other runs.
         self.clients.is_three_phase = self.scenario.has_three_phase()
             && self.directory.roster().protocol >= THREE_PHASE_PROTOCOL
@@ -82,7 +82,7 @@ impl World {
     /// Submits a transaction to one or two hosts of its group.
     pub(crate) fn submit_to_owner(&mut self, transaction: IdentifiedTransaction) {
         let group = self.group_of(&transaction);
-        let hosts = self.hosts_of(group);
+        let hosts = self.nodes.hosts_of(group);
         for _ in 0..=u64::from(self.random.chance(20)) {
             let Some(at) = hosts.get(self.random.index(hosts.len())).copied() else { return };
             self.schedule_replica(500, at, group, ReplicaEvent::Submit(transaction.clone()));
@@ -92,7 +92,7 @@ impl World {
     pub(crate) fn record(&mut self, transaction: &SignedTransaction) {
         if self.scenario.recovers() {
             let reads_all = self.clients.reads_all_balances(transaction);
-            return self.recoveries.timeline.submitted(self.now_us, transaction, reads_all);
+            return self.recoveries.timeline.submitted(self.queue.now_us(), transaction, reads_all);
         }
         if self.scenario.reads() {
             self.reads.checker.submitted(transaction);
@@ -101,7 +101,7 @@ impl World {
         if self.scenario.has_contracts() {
             self.contracts.submitted(transaction);
         }
-        self.recorder.invoke(self.now_us, transaction);
+        self.recorder.invoke(self.queue.now_us(), transaction);
         if self.clients.reads_all_balances(transaction) {
             self.recorder.reads_all_balances(transaction.id());
         }
@@ -143,11 +143,13 @@ impl World {
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
         let least =
             if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US / divisor };
-        if self.now_us >= most || (self.counts && self.now_us >= least + self.scenario.calm_us()) {
+        if self.queue.now_us() >= most
+            || (self.counts && self.queue.now_us() >= least + self.scenario.calm_us())
+        {
             return if self.scenario.prunes() { self.settle() } else { self.heal() };
         }
         let pause = self.random.within(20_000..=900_000);
-        self.schedule(pause, SimEvent::InjectFault);
+        self.queue.schedule(pause, SimEvent::InjectFault);
         self.draw_ledger_lag();
         self.draw_stall();
         self.inject_drawn_fault();
@@ -179,17 +181,17 @@ impl World {
     /// Ends all faults and starts the liveness check. Each honest node receives a new transaction per group, which all
     /// honest nodes must commit. Byzantine nodes keep attacking.
     pub(crate) fn heal(&mut self) {
-        self.trace.event(self.now_us, 0, TraceEvent::Fault("all faults heal".into()));
+        self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault("all faults heal".into()));
         self.faults.end_all();
         self.apply_faults();
-        self.healed_us = Some(self.now_us);
+        self.progress.heal(self.queue.now_us());
         if self.scenario.has_operators() {
             self.require_change();
         }
         let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
         for group in self.live_groups() {
-            let (now_us, newest) = (self.now_us, self.checkers(group).agreement.newest());
-            let honest = self.honest().filter(|at| self.hosts(*at, group));
+            let (now_us, newest) = (self.queue.now_us(), self.checkers(group).agreement.newest());
+            let honest = self.honest().filter(|at| self.nodes.hosts(*at, group));
             let liveness = match self.scenario.shape() {
                 None => Liveness::healed(now_us, newest, max_timeout_ms, honest),
                 // No fault lasts long enough for a longer timeout, and the node's fixed timers outlast a shorter one.
@@ -205,7 +207,8 @@ impl World {
 
     /// Gives each honest host of a group a new transaction, which `liveness` awaits.
     fn probe(&mut self, group: GroupId, mut liveness: Liveness) {
-        let (honest, wall_ms) = (self.honest().filter(|at| self.hosts(*at, group)), self.wall_ms());
+        let (honest, wall_ms) =
+            (self.honest().filter(|at| self.nodes.hosts(*at, group)), self.queue.wall_ms());
         for (place, at) in honest.collect::<Vec<_>>().into_iter().enumerate() {
             // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
             let reads_all = place == 0
@@ -230,7 +233,7 @@ impl World {
     fn schedule_probes(&mut self) {
         if self.scenario.shape().is_some() {
             let lifetime_ms = self.scenario.lifetime_ms(LONG_LIFETIME_MS);
-            self.schedule((lifetime_ms + 2_000 * self.scenario.pace()) * 1_000, SimEvent::Probe);
+            self.queue.schedule((lifetime_ms + 2_000 * self.scenario.pace()) * 1_000, SimEvent::Probe);
         }
     }
 
@@ -246,7 +249,7 @@ impl World {
 
     /// Draws a transaction that ends in `group` under the current slot map, since its hosts may not host other shards.
     fn long_lived_owned_by(&mut self, group: GroupId, reads_all: bool) -> Option<SignedTransaction> {
-        let wall_ms = self.wall_ms();
+        let wall_ms = self.queue.wall_ms();
         self.scenario.groups().find_map(|first_owner| {
             let drawn = self.clients.long_lived(&mut self.random, wall_ms, first_owner, reads_all)?;
             (self.group_of(&drawn) == group).then_some(drawn)
@@ -260,14 +263,14 @@ impl World {
             let down = self.faults.is_down(home)
                 || !self.attackers.is_active(at)
                 || self.recoveries.absent.contains(&at);
-            let runs = self.node(at).process.is_some();
+            let runs = self.nodes.node(at).process.is_some();
             if down && runs {
                 self.crash(at);
             } else if !down && !runs {
                 self.start(at);
             }
             if !self.faults.is_paused(home) {
-                for event in std::mem::take(&mut self.node(at).paused_events) {
+                for event in std::mem::take(&mut self.nodes.node(at).paused_events) {
                     self.schedule_node(0, at, event);
                 }
             }
@@ -277,11 +280,11 @@ impl World {
 
     /// Crashes a node with all its groups.
     pub(crate) fn crash(&mut self, at: usize) {
-        self.trace.event(self.now_us, at, TraceEvent::Crash);
-        self.crashes += 1;
-        self.cancel_reads(at);
+        self.trace.event(self.queue.now_us(), at, TraceEvent::Crash);
+        self.tally.crashes += 1;
+        self.reads.cancel_reads(at);
         let lags = self.faults.has_ledger_lag(self.home(at));
-        let planned = self.planned_crash().or(lags.then_some(Crash::Power));
+        let planned = self.scenario.planned_crash().or(lags.then_some(Crash::Power));
         if self.scenario.has_signers()
             && planned.map_or_else(|| self.random.chance(50), |it| it == Crash::Power)
         {
@@ -296,7 +299,7 @@ impl World {
             let is_member = |at: &usize| self.scenario.validator_index(group, *at).is_some();
             let mut members = (0..self.nodes.len()).filter(is_member).filter_map(|at| self.nodes.get(at));
             if members.all(|node| node.process.is_none()) {
-                self.locking.excuse(group, self.wall_ms());
+                self.locking.excuse(group, self.queue.wall_ms());
             }
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
@@ -312,8 +315,8 @@ impl World {
             return;
         }
         let stays = self.random.within(AMNESIA_UPTIME_US);
-        self.schedule(stays, SimEvent::Amnesia(at));
-        if self.node(at).process.is_some() {
+        self.queue.schedule(stays, SimEvent::Amnesia(at));
+        if self.nodes.node(at).process.is_some() {
             self.crash(at);
             self.update_connections();
             self.start(at);

@@ -24,12 +24,12 @@ impl World {
             let (flushed, sealed) = (store.tip().unwrap_or(0), store.sealed_tip());
             Some(NodeProgress { executed, flushed, sealed })
         };
-        self.honest().filter(|at| self.hosts(*at, group)).map(standing).collect()
+        self.honest().filter(|at| self.nodes.hosts(*at, group)).map(standing).collect()
     }
 
     /// Runs the periodic checks and, after the heal, tests for the end of the run.
     pub(crate) fn periodic_check(&mut self) {
-        self.schedule(CHECK_INTERVAL_US, SimEvent::PeriodicCheck);
+        self.queue.schedule(CHECK_INTERVAL_US, SimEvent::PeriodicCheck);
         self.retry_leader_faults();
         self.count_leading_time();
         self.update_batch_delay();
@@ -40,18 +40,18 @@ impl World {
                 self.check_bounds(at, group);
             }
         }
-        let now_us = self.now_us;
+        let now_us = self.queue.now_us();
         let in_time = self.checkers.values().try_for_each(|chain| chain.fairness.check_deadline(now_us));
         self.record_result(in_time);
-        if self.healed_us.is_some() {
+        if self.progress.is_healed() {
             self.check_finished();
         }
     }
 
     fn check_bounds(&mut self, at: usize, group: GroupId) {
         let (now, mempool) = (self.clocks(at), self.scenario.mempool());
-        let records = self.hosted(at, group).disk.log_length();
-        let Some(Process { host, .. }) = &self.node(at).process else { return };
+        let records = self.nodes.hosted(at, group).disk.log_length();
+        let Some(Process { host, .. }) = &self.nodes.node(at).process else { return };
         let Some(replica) = host.group(group) else { return };
         let bounds = Bounds {
             node: at,
@@ -83,12 +83,12 @@ impl World {
             let reached = liveness.is_reached(&standings) && self.open_transactions(*group).is_empty();
             recovered &= reached;
             recovered_groups.extend(reached.then_some(*group));
-            let in_time = liveness.check_deadline(self.now_us, &standings);
+            let in_time = liveness.check_deadline(self.queue.now_us(), &standings);
             // Prefer to blame a group that never recovered.
-            let reached = reached || self.recovered_groups.contains(group);
+            let reached = reached || self.progress.has_recovered(*group);
             late.extend(in_time.err().map(|broken| (reached, *group, broken)));
         }
-        self.recovered_groups.extend(recovered_groups);
+        self.progress.note_recovered(recovered_groups);
         let configured = self.check_configuration();
         recovered &= configured.is_ok();
         if !late.is_empty() && late.iter().all(|(reached, ..)| *reached) {
@@ -109,8 +109,7 @@ impl World {
         {
             broken.what += &self.describe_epochs();
         }
-        self.recovered = recovered;
-        self.done = recovered || !late.is_empty();
+        self.progress.conclude(recovered, !late.is_empty());
         late.into_iter().for_each(|(_, group, broken)| self.record_group_result(group, Err(broken)));
     }
 
@@ -164,7 +163,7 @@ impl World {
                 if self.directory.is_retired(group) {
                     continue;
                 }
-                let store = self.hosted(at, group).disk.store.clone();
+                let store = self.nodes.hosted(at, group).disk.store.clone();
                 let durable = self.checkers(group).durability.at_end(at, &store);
                 self.record_group_result(group, durable);
             }
@@ -197,9 +196,9 @@ impl World {
             blocks: self.checkers.values().map(|chain| chain.agreement.newest()).sum(),
             views: self.checkers.values().map(|chain| chain.views).sum(),
             transactions: self.checkers.values().map(|chain| chain.durability.count()).sum(),
-            batches: self.batches,
-            messages: self.messages,
-            crossings: self.crossings,
+            batches: self.tally.batches,
+            messages: self.tally.messages,
+            crossings: self.tally.crossings,
             changes: self.changes(),
             epochs: self.epoch_counts(),
             moves: self.move_counts(),
@@ -214,17 +213,14 @@ impl World {
             beside_stall: self.stall.beside,
             snapshots: self.recorder.snapshots_read,
             longest_lock_ms: self.locking.longest_ms,
-            crashes: self.crashes,
-            pruned_blocks: self.pruned_blocks,
-            state_syncs: self.state_syncs,
-            resumed_syncs: self.resumed_syncs,
-            rejected_parts: self.rejected_parts,
+            crashes: self.tally.crashes,
+            pruned_blocks: self.tally.pruned_blocks,
+            state_syncs: self.tally.state_syncs,
+            resumed_syncs: self.tally.resumed_syncs,
+            rejected_parts: self.tally.rejected_parts,
             faults: self.faults.counts,
-            virtual_ms: self.now_us / 1_000,
-            well_after_ms: self
-                .healed_us
-                .filter(|_| self.recovered)
-                .map(|healed_us| self.now_us.saturating_sub(healed_us) / 1_000),
+            virtual_ms: self.queue.now_us() / 1_000,
+            well_after_ms: self.progress.recovery_ms(self.queue.now_us()),
             counts: self.counts,
             places: self.crash_points.places,
             crashed: self.crash_points.crashed,

@@ -1,0 +1,29 @@
+//! Opens a replica with an altered engine, such as a mutant that the simulator must detect.
+
+use crate::event::Now;
+use crate::replica::{Open, Opened, open_member_with};
+use crate::signing::Credentials;
+use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
+use witan_ledger::{LedgerError, Store};
+
+/// The options of [`open_custom`].
+#[derive(Debug)]
+pub struct Custom<F> {
+    /// The node's keys and the state of its log.
+    pub credentials: Credentials,
+    /// Replaces [`Engine::open`] while the replica opens. An engine that starts later, after screening or in another
+    /// epoch, is unaltered.
+    pub start: F,
+}
+
+/// Like [`open_member`](crate::open_member), with an altered engine.
+///
+/// # Errors
+/// If the stored ledger is inconsistent or does not match the genesis.
+pub fn open_custom<E: Engine + Send + 'static, S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    custom: Custom<impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>)>,
+    now: Now,
+) -> Result<Opened, LedgerError> {
+    open_member_with(open, custom.credentials, now, custom.start)
+}
