@@ -104,8 +104,9 @@ fn a_timeout_that_reports_less_than_its_lock_forks() {
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 2);
         assert_eq!(stage.decided(2).len(), 1);
         stage.lose(|_| true);
-        // Rounds 2 and 3 time out. Mutants report less than their lock, so the timeout certificate of round 3 omits the
-        // decided block. The Byzantine leader of round 4 then extends the base block.
+        // Rounds 2 and 3 time out. Under the mutant, timeouts report a quorum certificate below the sender's lock, so
+        // the timeout certificate of round 3 omits the decided block. The Byzantine leader of round 4 then extends the
+        // base block.
         time_out_among(stage, &[0, 1, 3], 2);
         time_out_among(stage, &[0, 1, 3], 3);
         let tc = opening_certificate(stage);
@@ -124,7 +125,7 @@ fn a_timeout_that_reports_less_than_its_lock_forks() {
     });
 }
 
-/// The timeout certificate that opened member 0's current round, taken from its reply to a `Hello`.
+/// The timeout certificate that opened member 0's current round, taken from member 0's reply to a `Hello`.
 fn opening_certificate(stage: &mut Stage) -> TimeoutCertificate {
     let in_flight = stage.pool.len();
     let mut other = Vec::new();
@@ -151,8 +152,8 @@ fn a_commit_across_a_gap_of_rounds_forks() {
         stage.deliver(|letter| letter.is_proposal(2));
         stage.deliver(|letter| letter.is_vote(1) && letter.to == 3);
         time_out_among(stage, &[0, 1, 2, 3], 2);
-        // Member 3 extends that block in round 3, and only member 1 sees the new certificate. Rounds 1 and 3 are not
-        // consecutive, so nothing may be decided.
+        // In round 3, member 3 extends the block of round 1, and only member 1 sees the new certificate. Rounds 1 and 3
+        // are not consecutive, so nothing may be decided.
         stage.deliver(|letter| letter.is_proposal(3));
         stage.deliver(|letter| letter.is_vote(3) && letter.to == 1);
         stage.lose(|letter| letter.is_vote(3));

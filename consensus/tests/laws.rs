@@ -107,8 +107,8 @@ fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, se
     polls.borrow().assert_fresh_and_reached(&cluster.chain);
 }
 
-/// Work stops while faults are still occurring, and as many members stay down as the group tolerates. The other engines
-/// may then need one more block to reach their marks, as `marks.rs` shows.
+/// Work stops while faults are still occurring, and as many members stay down as the group tolerates. Only HotStuff and
+/// Raft are checked, because the other engines may then need one more block to reach their marks (see `marks.rs`).
 #[test]
 fn hotstuff_and_raft_reach_their_marks_without_new_work() {
     fn check<E: Engine + 'static>(subject: &Subject<E>, seed: u16) {
@@ -201,7 +201,7 @@ fn time_with_cut_link(link: Option<(usize, usize)>) -> u128 {
     cluster.now_ms()
 }
 
-/// Leaders rotate, so a member that misses one leader's messages could stall the whole group in its own turn.
+/// Leaders rotate, so a member that misses one leader's messages could stall the whole group when that member leads.
 #[test]
 fn one_cut_link_hardly_slows_hotstuff() {
     let whole = time_with_cut_link(None);

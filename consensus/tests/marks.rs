@@ -75,8 +75,8 @@ fn under_the_other_engines_a_ledger_reaches_its_height() {
     }
 }
 
-/// Runs the connected members of `quorum` for 100 timeouts without work. Returns the mark that a strict read of these
-/// members requires, and their highest decided height.
+/// Runs the members of `quorum` for 100 timeouts, without work and connected only to each other. Returns the mark that
+/// a strict read of these members requires, and their highest decided height.
 fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height) {
     quorum.iter().for_each(|member| stage.feed(*member, Input::Pending(false)));
     for _ in 0..100 {
@@ -93,7 +93,8 @@ fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height)
     (required(marks, quorum.len()).unwrap(), decided.max().unwrap())
 }
 
-/// An idle group neither decides nor drops an abandoned block at `height`, so a reader must cause another block.
+/// Asserts that a strict read stalls on the abandoned block at `height`, which an idle group neither decides nor drops,
+/// and that a new proposal ends the stall.
 fn is_reached_only_by_new_work<E: Staged>(stage: &mut Stage<E>, quorum: &[usize], height: Height) {
     assert_eq!(run_idle(stage, quorum), (height, height - 1));
     assert!(quorum.iter().filter(|member| stage.draft(**member)).count() > 0);

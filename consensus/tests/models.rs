@@ -2,7 +2,8 @@
 //! other choices to an adversary. Unlike a simulation, it visits every state, but only for a few members and rounds.
 //!
 //! To show that a model can detect bugs, it also runs with each rule broken in turn, and must then find a fork. The
-//! engines' models also check the rule of strict reads ([`polls`]), and must find a stale read under its mutants.
+//! engines' models also check the poll rule of strict reads ([`polls`]), and must find a stale read when that rule is
+//! broken.
 //!
 //! ```sh
 //! cargo test -p witan-consensus --test all models -- --nocapture             # prints how many states there are

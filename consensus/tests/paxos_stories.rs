@@ -297,7 +297,7 @@ fn a_promise_past_a_truncated_log_forks() {
 #[test]
 fn an_answer_to_an_earlier_ballot_forks() {
     forks_only_under(PlantedFault::Replication(PhaseTwo::OldAnswerCounts), 5, |stage: &mut Stage| {
-        // Member 1 accepts a block, and its answer is delayed until it has replaced that block.
+        // Member 1 accepts a block, but the acknowledgement arrives only after member 1 has replaced that block.
         elect(stage, 0, &[2, 3]);
         stage.draft(0);
         stage.deliver(|letter| is_phase_two(letter) && letter.to == 1);

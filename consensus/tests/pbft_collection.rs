@@ -23,7 +23,8 @@ fn accusers(stage: &Stage, leader: usize) -> usize {
     (0..SIZE).filter(|it| stage.accused(*it).iter().any(|evidence| evidence.validator.at() == leader)).count()
 }
 
-/// The leader equivocates: it proposes two blocks to `MISLED`, and decides `lag` different blocks with the others.
+/// The leader equivocates: it proposes a chain of two blocks to `MISLED`, and decides a conflicting chain of `lag`
+/// blocks with the other members.
 fn misled(lag: u64) -> (Stage, usize) {
     let (mut stage, leader) = collecting();
     let (setup, mut parent) = (stage.setup(leader).clone(), base());

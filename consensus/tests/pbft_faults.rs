@@ -34,7 +34,7 @@ fn propose_conflicting_block(stage: &mut Stage, members: &[usize]) -> Arc<Block>
     another
 }
 
-/// Sends `to` a commit from member 3 for `block` at height 101 in view 0, whether or not the block is prepared.
+/// Sends `to` member 3's commit vote for `block` at height 101 in view 0, whether or not the block is prepared.
 fn forge_commit(stage: &mut Stage, to: usize, block: &Block) {
     let setup = stage.setup(3).clone();
     let point = Point { height: 101, id: block.id() };
@@ -56,7 +56,8 @@ fn proposed_by(stage: &Stage, from: usize) -> Arc<Block> {
 #[test]
 fn using_one_certificate_for_all_heights_forks() {
     forks_only_under(PlantedFault::OneCertificateForAll, |stage| {
-        // All prepare and commit four heights in view 0. Only member 0 receives the commits, and decides.
+        // All cast prepares and commit votes for four heights in view 0. Only member 0 receives the commit votes, and
+        // decides.
         for height in 101..=104 {
             stage.deliver(|letter| letter.is_pre_prepare(0, height));
             stage.deliver(|letter| letter.is_prepare(0, height));
@@ -94,8 +95,9 @@ fn committing_a_block_before_its_parent_forks() {
     });
 }
 
-/// Decides height 101 in view 2, without member 0. Under a mutant, view 0 has prepared two blocks there: member 1
-/// committed the block that member 0 decided, and member 2 committed the other. The new view can keep only one.
+/// Decides height 101 in view 2, without member 0. Under a mutant, view 0 has prepared two blocks at that height:
+/// member 1 cast a commit vote for the block that member 0 decided, and member 2 for the other block. The new view can
+/// keep only one of them.
 fn next_view_takes_one_of_two(stage: &mut Stage) {
     stage.lose(|_| true);
     stage.change_view_to(&[1, 2, 3], 2);
@@ -104,7 +106,8 @@ fn next_view_takes_one_of_two(stage: &mut Stage) {
     assert!(!stage.decided(1).is_empty(), "a block of view 2 is decided");
 }
 
-/// Members 0 and 1 prepare and commit member 3's block. Member 3 sends its commit only to member 0, which decides.
+/// Members 0 and 1 cast prepares and commit votes for member 3's block. Member 3 sends its commit vote only to member
+/// 0, which decides.
 fn zero_decides(stage: &mut Stage) {
     let proposed = proposed_by(stage, 3);
     stage.deliver(|letter| letter.is_pre_prepare(0, 101) && letter.to < 2);
@@ -159,8 +162,8 @@ fn preparing_a_block_on_an_unaccepted_parent_forks() {
         let abandoned = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.lose(|_| true);
-        // Member 0 leads view 1 and proposes a new block, which all commit. It then forges a proposal for the next
-        // height that extends the abandoned block instead.
+        // Member 0 leads view 1 and proposes a new block, for which all cast commit votes. At the next height, member 0
+        // forges a proposal that extends the abandoned block instead.
         assert_eq!(leader(1, 101), 0);
         stage.change_view_to(&[0, 1, 2, 3], 1);
         stage.deliver(|letter| letter.is_pre_prepare(1, 101));
@@ -170,7 +173,7 @@ fn preparing_a_block_on_an_unaccepted_parent_forks() {
         let lie = PrePrepare::sign(&setup.instance, &setup.key, 1, lie);
         (1..4).for_each(|member| stage.inject(0, member, Message::PrePrepare(lie.clone())));
         stage.deliver(|letter| letter.is_prepare(1, 102) && letter.is_among(&[1, 2, 3]));
-        // Member 1 receives the commits for height 101, and member 2 only those for height 102.
+        // Member 1 receives the commit votes for height 101, and member 2 only those for height 102.
         stage.deliver(|letter| letter.is_commit(1, 101) && letter.to == 1);
         stage.deliver(|letter| letter.is_commit(1, 102) && letter.to == 2);
         assert!(!stage.decided(1).is_empty());
@@ -180,7 +183,7 @@ fn preparing_a_block_on_an_unaccepted_parent_forks() {
 #[test]
 fn forgetting_a_views_starting_block_in_a_crash_forks() {
     forks_only_under(PlantedFault::StartForgotten, |stage| {
-        // All commit the block of view 0. Only member 0 receives the commits, and decides.
+        // All cast commit votes for the block of view 0. Only member 0 receives those votes, and decides.
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.deliver(|letter| letter.is_prepare(0, 101));
         stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
@@ -188,7 +191,8 @@ fn forgetting_a_views_starting_block_in_a_crash_forks() {
         // View 2 therefore starts from that block, and does not re-propose it.
         stage.change_view_to(&[0, 1, 2, 3], 2);
         stage.lose(|_| true);
-        // The others crash before their ledgers store the block, and restart in view 2, one block below its start.
+        // The others crash before their ledgers store the block, so they restart in view 2 without that view's starting
+        // block.
         let others = [1, 2, 3];
         others.iter().for_each(|member| stage.restart(*member));
         stage.run(&others, 2, 101);
@@ -197,7 +201,8 @@ fn forgetting_a_views_starting_block_in_a_crash_forks() {
     });
 }
 
-/// All prepare and commit member 3's block at height 101 in view 0. Only member 1 receives the commits, and decides.
+/// All cast prepares and commit votes for member 3's block at height 101 in view 0. Only member 1 receives the commit
+/// votes, and decides.
 fn one_decides(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_pre_prepare(0, 101));
     stage.deliver(|letter| letter.is_prepare(0, 101));
@@ -206,7 +211,8 @@ fn one_decides(stage: &mut Stage) {
     stage.lose(|_| true);
 }
 
-/// The view changes to view 5: honest reports from members 2 and 3, and a report of `lie` from its leader, member 0.
+/// The view-change messages for view 5. Members 2 and 3 report honestly. Member 0, which leads view 5, reports the
+/// certificates in `lie`.
 fn reports(stage: &mut Stage, lie: Vec<PreparedCertificate>) -> BTreeMap<ValidatorIndex, ViewChange> {
     assert_eq!(leader(5, 101), 0);
     let asking = [0, 2, 3];
@@ -232,8 +238,8 @@ fn reports(stage: &mut Stage, lie: Vec<PreparedCertificate>) -> BTreeMap<Validat
     reports
 }
 
-/// Member 0 builds view 5 from `reports`, tampers with it through `change`, and proposes `another` (or a new block). If
-/// members 2 and 3 accept the `NewView`, they decide that block.
+/// Member 0 builds the `NewView` of view 5 from `reports`, applies `change` to it, and proposes `another` (or a new
+/// block). If members 2 and 3 accept the `NewView`, they decide that block.
 fn forge_new_view(
     stage: &mut Stage,
     reports: &BTreeMap<ValidatorIndex, ViewChange>,
@@ -271,7 +277,7 @@ fn forge_new_view(
     [2, 3].iter().for_each(|member| stage.inject(0, *member, Message::Commit(commit.clone())));
 }
 
-/// A prepare for a re-proposed block, which carries no leader's signature.
+/// A prepare for a re-proposed block. Such a prepare carries no leader's signature.
 fn reproposal_prepare(vote: Vote) -> Message {
     Message::Prepare(Prepare { vote, leader: None })
 }
@@ -324,7 +330,7 @@ fn a_certificate_that_claims_a_later_view_forks() {
         });
         let signatures = QuorumSignatures::collect(prepares.collect::<BTreeMap<_, _>>());
         stage.lose(|_| true);
-        // View 2 proposes a new block. Members 1 to 3 commit it, and member 1 decides it.
+        // View 2 proposes a new block. Members 1 to 3 cast commit votes for it, and member 1 decides it.
         stage.change_view_to(&[1, 2, 3], 2);
         stage.deliver(|letter| letter.is_pre_prepare(2, 101) && letter.is_among(&[1, 2, 3]));
         stage.deliver(|letter| letter.is_prepare(2, 101) && letter.is_among(&[1, 2, 3]));

@@ -151,7 +151,7 @@ struct Outcome {
     forked: bool,
     blocks: usize,
     views: View,
-    /// Counts of forged messages that passed verification: proposals, prepares, commits, view changes, new views.
+    /// Counts of forged messages that passed verification: proposals, prepares, commit votes, view changes, new views.
     lies: [usize; 5],
 }
 

@@ -60,7 +60,7 @@ impl Group {
         ALL.into_iter().for_each(|member| self.stage.feed(member, Input::Stable(stable.clone())));
     }
 
-    /// Runs `turns` turns' worth of heights, in which each leader's blocks take `delay(leader)`.
+    /// Decides `turns * TURN_HEIGHTS` blocks, each of which takes `delay(leader)`.
     fn run(&mut self, turns: Height, delay: impl Fn(usize) -> Duration) {
         let goal = self.decided() + turns * TURN_HEIGHTS;
         while self.decided() < goal {

@@ -31,7 +31,7 @@ fn run_and_seal(stage: &mut Stage, count: usize) {
     ALL.iter().for_each(|member| stage.feed(*member, Input::Stable(sealed(&header, 4, Scheme::StandIn))));
 }
 
-/// All members prepare and commit up to `height` in view 0, but every commit is lost.
+/// All members cast prepares and commit votes up to `height` in view 0, but every commit vote is lost.
 fn commit_undelivered(stage: &mut Stage, height: Height) {
     for height in 101..=height {
         stage.deliver(|letter| letter.is_pre_prepare(0, height));
@@ -53,7 +53,7 @@ fn unknown_block(name: u8) -> Point {
     Point { height: 101, id: BlockId(Hash([name; 32])) }
 }
 
-/// Forges a prepare or commit with the key of `member`.
+/// Forges a prepare or commit vote with the key of `member`.
 fn vote(stage: &Stage, member: usize, kind: Kind, view: View, block: Point) -> Message {
     let setup = stage.setup(member);
     let vote = Vote::sign(&setup.instance, &setup.key, kind, view, block);
@@ -143,7 +143,7 @@ fn a_member_sent_a_conflicting_block_votes_again_after_fetching_the_decided_bloc
     let lie = block(&setup, 3, &stage.decided(2).last().unwrap().header.clone(), 9_000);
     stage.inject(3, 2, Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, lie)));
     stage.deliver(|letter| letter.is_pre_prepare(0, last));
-    // The next leader extends the majority's block, and its proposal reaches member 2 before that parent does.
+    // The next leader extends the majority's block. Member 2 receives the new proposal before it has that block.
     assert_eq!(leader(0, last + 1), 0);
     stage.deliver(|letter| letter.is_pre_prepare(0, last + 1));
     stage.deliver(|letter| letter.is_prepare(0, last));

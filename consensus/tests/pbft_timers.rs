@@ -197,7 +197,7 @@ fn a_member_that_lacks_blocks_stays_in_a_view_that_makes_progress() {
         stage.feed(2, Input::Timeout(Timer::Progress(0, height - 1)));
         assert_eq!((stage.view(2), stage.status(2).decided), (0, 100));
     }
-    // If peers have truncated the blocks, sealed blocks arrive instead. Each restarts the view timer.
+    // If peers have truncated the blocks, sealed blocks arrive instead. Each sealed block restarts the view timer.
     for height in 101..=102 {
         let header = stage.decided(0)[height - 101].header.clone();
         let before = stage.timers(2).len();
@@ -243,7 +243,7 @@ fn abandoned_proposals_do_not_keep_the_view_timer_running() {
 fn an_idle_member_continues_a_view_change_that_it_requested() {
     let mut stage = Stage::of_four();
     stage.lose(|_| true);
-    // Only member 2 leaves view 0. Its view change is lost, and it then runs out of work.
+    // Only member 2 leaves view 0. Its view-change message is lost, and the member then runs out of work.
     stage.change_view(2);
     stage.lose(|_| true);
     stage.feed(2, Input::Pending(false));
@@ -256,7 +256,8 @@ fn an_idle_member_continues_a_view_change_that_it_requested() {
     assert!(stage.pool.iter().any(|letter| letter.from == 2 && letter.is_view_change(1)));
 }
 
-/// Member 2 is cut off and requests view 1 while the others decide up to height 105. Byzantine member 1 then joins it.
+/// Member 2 is cut off and requests view 1 while the others decide up to height 105. Byzantine member 1 then requests
+/// view 1 too.
 fn lagging_and_byzantine_request_view() -> Stage {
     let mut stage = Stage::of_four();
     stage.change_view(2);

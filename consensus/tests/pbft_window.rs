@@ -1,4 +1,5 @@
-//! PBFT's window: a member never votes beyond what its view-change report can hold, and never sends a truncated report.
+//! PBFT's window. A view-change report holds prepared certificates for at most `WINDOW` heights, so a member must not
+//! vote at a height that it could not report, and must never send a truncated report.
 
 use crate::common::pbft::{Stage, leader};
 use crate::common::stage::{Drafts, Letter};
@@ -37,7 +38,8 @@ fn fetch(stage: &mut Stage, member: usize) {
     stage.deliver(Letter::is_fetch);
 }
 
-/// The lagging member commits a full window and fetches one more block. Then view 1 re-proposes the contested block.
+/// The lagging member casts commit votes for a full window and fetches one more block. Then view 1 re-proposes the
+/// contested block.
 fn repropose_beyond_the_window(stage: &mut Stage) {
     for height in base().height + 1..=CONTESTED {
         assert!(stage.draft(leader(0, height)));
@@ -59,7 +61,7 @@ fn repropose_beyond_the_window(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_prepare(1, CONTESTED) && letter.to != ABSENT);
 }
 
-/// Only the decider receives the commits of view 1. The lagging member restarts and times out.
+/// Only the decider receives the commit votes of view 1. The lagging member restarts and times out.
 fn commit_and_restart(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_commit(1, CONTESTED) && letter.to == DECIDER);
     stage.restart(LAGGING);
@@ -121,7 +123,7 @@ fn a_recorded_prepare_beyond_the_window_is_committed_only_once_the_window_reache
     let mut stage = stage(Some(PlantedFault::VoteBeyondWindow));
     repropose_beyond_the_window(&mut stage);
     stage.plant(None);
-    // The crash loses the last record, which is the commit.
+    // The crash loses the last record, which is the commit vote.
     stage.restart_with(LAGGING, stage.disk(LAGGING).len() - 1);
     while stage.status(LAGGING).decided < BEYOND {
         fetch(&mut stage, LAGGING);

@@ -89,7 +89,8 @@ fn a_closed_connection_shortens_the_wait_and_an_answer_withdraws_the_suspicion()
     assert_eq!(stage.engine(1).suspicion(), None);
 }
 
-/// The backup is promoted. Both then propose, and the old primary's block reaches the backup first.
+/// The backup is promoted and decides a block, then restarts if `restarts` is set. The old primary's conflicting
+/// proposal reaches the new primary before the view is announced again.
 fn deposed_primary_proposes(stage: &mut Stage, restarts: bool) {
     start(stage);
     fail_over(stage, 1);

@@ -7,7 +7,8 @@ use crate::common::stage::{Letter, forks_only_under};
 use witan_consensus::engine::{Input, Verdict};
 use witan_consensus::raft::{Message, PlantedFault};
 
-/// Members 0 and 1 both campaign in term 1 and request member 2's vote, in that order. `between` runs in between.
+/// Members 0 and 1 both campaign in term 1 and request member 2's vote, in that order. `between` runs between the two
+/// requests.
 fn two_candidates_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
     stage.start_pre_vote(0);
     stage.deliver(|letter| letter.is_pre_vote() && letter.is_between(&[0, 2]));
@@ -21,7 +22,8 @@ fn two_candidates_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
     assert!(stage.leads(0) && stage.term(0) == 1 && stage.term(1) == 1);
 }
 
-/// Member 0, and then member 1 if it also leads, replicate a block to member 2. Member 0's commit index never arrives.
+/// Member 0 replicates a block to member 2, which never learns member 0's new commit index. If member 1 also leads, it
+/// then replicates its own block to member 2.
 fn both_append(stage: &mut Stage) {
     stage.draft(0);
     stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 2]) && !advances_commit(letter));
@@ -204,7 +206,7 @@ fn a_new_leader_that_still_appends_its_predecessors_entries_forks() {
     forks_only_under(PlantedFault::LeaderTakesIn, 3, |stage: &mut Stage| {
         assert!(stage.elect(0, &[1, 2]));
         stage.append(0, &[0, 1, 2]);
-        // Member 1 is still validating a block from member 0 when member 0 transfers leadership to it.
+        // Member 0 transfers leadership to member 1 while member 1 is still validating member 0's block.
         stage.verdict = None;
         stage.now += BASE_TIMEOUT / 10;
         stage.append(0, &[0, 1]);

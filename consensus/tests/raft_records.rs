@@ -44,7 +44,8 @@ fn a_crash_at_any_record_never_allows_a_second_vote_in_a_term() {
     for delivered in 0..=story.len() {
         let mut stage = Stage::raft(5, None);
         inject_all(&mut stage, &story[..delivered]);
-        // The replies sent so far depend on these records. Later steps write more, but crash before replying.
+        // The replies sent so far depend on the first `held` records, so those must survive. The member then writes
+        // more records, but crashes before it sends any further reply.
         let held = stage.disk(0).len();
         for count in held..=records {
             let mut again = stage.clone();
@@ -161,7 +162,7 @@ fn matched(height: Height) -> Message {
     Message::Appended(Appended { term: 1, result: AppendResult::Matched(height) })
 }
 
-/// A newly elected leader of three, whose followers' logs match its own, and its first request for a payload.
+/// Returns the newly elected leader of three members with matching logs, and the leader's first request for a payload.
 fn leader_of_three() -> (Raft, Turn) {
     let mut engine = Raft::open(setup::<Raft>(0, 3, Scheme::StandIn, 1), Vec::new()).0;
     let (timer, wait) = engine.step(Tick::default(), Input::Pending(true)).timers.remove(0);

@@ -326,8 +326,8 @@ fn a_leader_steps_down_on_a_conflicting_sealed_block_of_an_earlier_term() {
     assert!(!stage.leads(0) && !stage.has_forked(), "1 no longer holds what it acknowledged");
 }
 
-/// Fetching sealed blocks is slower than a leader under load produces them, so a follower that had to fetch them would
-/// never catch up.
+/// Under load, a leader produces blocks faster than a follower can fetch them as sealed blocks, so a follower that
+/// relied on fetching would never catch up.
 #[test]
 fn a_slow_follower_gets_recent_stable_entries_from_the_leaders_log() {
     let mut stage = led_by_zero();

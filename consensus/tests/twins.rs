@@ -8,11 +8,11 @@ use witan_consensus::pbft::{self, Pbft};
 /// Message delays in a HotStuff round before its timeouts: the proposal, the votes and the order votes.
 const ROUND: usize = 3;
 
-/// Three views of PBFT, each long enough for a new view, pre-prepares, prepares and commits, one after the other.
+/// Three views of PBFT, each with four delivery rounds: the `NewView`, pre-prepares, prepares and commit votes.
 const WHOLE_VIEWS: Schedules<'_> = Schedules { waves: &[4; 3], after: 1, partings: Partings::All };
 
-/// Four views of PBFT. The first ends with its commits in flight, and the second delivers only some of them, so later
-/// views must preserve a block that only one member decided.
+/// Four views of PBFT. The first ends with its commit votes in flight, and the second delivers only some of them, so
+/// later views must preserve a block that only one member decided.
 const VIEWS_CUT_SHORT: Schedules<'_> =
     Schedules { waves: &[2, 1, 4, 4], after: 0, partings: Partings::OfTwins };
 

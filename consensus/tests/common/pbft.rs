@@ -53,12 +53,12 @@ impl Letter<Message> {
         matches!(&self.message, Message::Prepare(it) if (it.vote.view, it.vote.block.height) == (view, height))
     }
 
-    /// Whether the message is a commit in `view` for `height`.
+    /// Whether the message is a commit vote in `view` for `height`.
     pub fn is_commit(&self, view: View, height: Height) -> bool {
         matches!(&self.message, Message::Commit(it) if (it.view, it.block.height) == (view, height))
     }
 
-    /// Whether the message is a pre-prepare, prepare or commit in `view`.
+    /// Whether the message is a pre-prepare, prepare or commit vote in `view`.
     pub fn is_of_view(&self, view: View) -> bool {
         match &self.message {
             Message::PrePrepare(it) => it.prepare.view == view,

@@ -18,7 +18,7 @@ use witan_types::{
 #[derive(Debug)]
 struct Read {
     height: Height,
-    /// The highest mark that a ledger without the block has reached.
+    /// The highest mark reached by the chain below `height`. A read that requires no more than this can miss the block.
     stale: Mark,
     /// The lowest mark that each member has reported since the read began.
     lowest: Vec<Option<Mark>>,
@@ -28,7 +28,7 @@ struct Read {
 #[derive(Debug)]
 pub struct Polls {
     kind: EngineKind,
-    /// The members that a reader may poll, and how many of them must answer.
+    /// For each possible poll, the members that the reader asks and how many of them must answer.
     quorums: Vec<(SignerSet, usize)>,
     /// Each member's current mark; `None` while the member is down.
     marks: Vec<Option<Mark>>,
@@ -69,7 +69,7 @@ impl Polls {
         (Cluster::new(&Subject { open, commitments, scheme, max_timeout }, size, seed, Weather::FOUL), polls)
     }
 
-    /// The height of a decided block that a later read could have missed, under any choice and timing of answers.
+    /// The height of a decided block that a later read could have missed, for some choice and timing of answers.
     pub fn stale_read(&self) -> Option<Height> {
         let is_stale = |read: &&Read| self.required(&read.lowest).any(|required| required <= read.stale);
         self.reads.iter().find(is_stale).map(|read| read.height)

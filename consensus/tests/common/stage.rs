@@ -217,7 +217,7 @@ impl<E: Staged> Stage<E> {
         E::verify_with(instance, committee, author, message, self.fault)
     }
 
-    /// Changes the planted fault. Each member's engine takes the change at its next restart, as in an upgrade.
+    /// Switches to the mutant `fault`, or to none. Each member switches at its next restart, as in an upgrade.
     pub fn plant(&mut self, fault: Option<E::Fault>) {
         self.fault = fault;
     }
@@ -343,7 +343,8 @@ impl<E: Staged> Stage<E> {
         self.forked
     }
 
-    /// Acts as the host: makes records durable at once, queues messages, and answers as `verdict` and `drafts` specify.
+    /// Acts as the host: makes records durable at once and queues messages. Answers validation requests according to
+    /// `verdict`, and payload requests according to `drafts`.
     fn apply_outputs(&mut self, index: usize, outputs: Outputs<E>) {
         let names: Vec<ValidatorIndex> = self.members.iter().map(|member| member.setup.me).collect();
         let sent: Vec<(To, E::Message)> = outputs.at_once.into_iter().chain(outputs.send).collect();

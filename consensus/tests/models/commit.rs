@@ -42,7 +42,7 @@ struct Commit {
 }
 
 impl Commit {
-    /// The decision of a participant that has timed out, if it can reach one.
+    /// The decision of a participant that has timed out, or `None` if the participant must block.
     fn termination(&self, state: &State, at: usize) -> Option<Stage> {
         let reached =
             if state.is_partitioned { &state.participants[at..=at] } else { &state.participants[..] };

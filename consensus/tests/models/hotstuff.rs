@@ -265,14 +265,15 @@ impl Polled for Jolteon {
             let rounds = state.blocks().filter_map(|id @ (round, block)| match mistake {
                 Mistake::OrderVoteKeepsMark => it.voted[round - 1][block].then(|| round_of(state.parent(id))),
                 Mistake::VoteKeepsMark => it.ordered[round - 1][block].then_some(round as u64),
-                // The member has decided the final blocks below its lock. Order certificates have yet to arrive.
+                // Assume that no order certificate has arrived, so the member has decided only the final blocks below
+                // its lock.
                 _ => Some(round as u64).filter(|round| *round < it.lock() && self.is_final(state, id)),
             });
             rounds.max().unwrap_or(0)
         })
     }
 
-    /// The lock is durable, and only rises.
+    /// The marks serve as floors, because a member's mark is its lock, which is durable and only rises.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }

@@ -14,7 +14,7 @@ use witan_types::ValidatorIndex;
 const QUORUM: usize = 2;
 const MAX_BALLOTS: usize = 4;
 
-/// A chain's block IDs by height; 0 means no block. An ID is eight times its parent's, plus the proposing ballot.
+/// A chain's block IDs by height; 0 means no block. A block's ID is `8 * parent_id + proposing_ballot`.
 pub type Chain = [u8; 2];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -73,7 +73,7 @@ fn ballot(number: u8) -> Ballot {
     Ballot { round: number.into(), leader: ValidatorIndex(0) }
 }
 
-/// Adds a block that the `index`th leader makes, if the chain is shorter than `heights`.
+/// Appends a new block from the leader of the ballot at `index`, if the chain is shorter than `heights`.
 pub fn extend(chain: &mut Chain, heights: usize, index: usize) -> Option<()> {
     let height = chain[..heights].iter().position(|id| *id == 0)?;
     chain[height] = chain[0] * 8 + number(index);
@@ -170,7 +170,8 @@ impl Polled for Paxos {
 
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|acceptor| match self.mistake {
-            // Acceptors take turns to lead. Only a ballot's leader knows so far which blocks the ballot chose.
+            // Acceptors take turns to lead. Assume that only a ballot's leader has learned which blocks the ballot
+            // chose.
             Some(Mistake::DecidedMarks) => {
                 let led = (acceptor..self.ballots).step_by(3);
                 led.map(|index| state.accepted_by_majority(index).into()).max().unwrap_or(0)

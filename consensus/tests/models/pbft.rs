@@ -2,8 +2,8 @@
 //!
 //! The adversary is stronger than in reality, so the model over-approximates the engine:
 //!
-//! - The Byzantine member signs every possible prepare and commit, so two honest signatures make a quorum. In a view
-//!   change it reports any decided block and any prepared certificates that exist, or none.
+//! - The Byzantine member signs every possible prepare and commit vote, so two honest signatures make a quorum. In a
+//!   view change it reports any decided block and any prepared certificates that exist, or none.
 //! - Every leader equivocates: at each height of a view, honest members may receive either of two blocks on each
 //!   parent. Each member may also enter a new view through a different quorum of reports.
 //! - Members time out at any time, and certificates arrive at any time.
@@ -150,7 +150,7 @@ impl Member {
         Told { decided: self.decided, prepared }
     }
 
-    /// The block accepted below a height in the current view.
+    /// The block at height `at - 1` in the current view: the view's starting block, or a block the member prepared.
     fn accepted_below(&self, at: usize) -> Option<Id> {
         let start = height(self.start);
         if at == start + 1 {
@@ -224,7 +224,7 @@ impl Pbft {
         let is_second_child = id.is_multiple_of(2);
         let first_was_shown =
             || state.members.iter().any(|it| it.prepared.iter().any(|view| view[at - 1] == id - 1));
-        // A prepare never depends on a later view, so it suffices to explore prepares before any member enters one.
+        // A prepare never depends on a later view, so it is explored only while no member has entered a later view.
         let is_late = state.members.iter().any(|it| it.view > member.view && it.entered);
         if is_late || !self.takes_part(member) || (is_second_child && !first_was_shown()) {
             return false;
@@ -249,7 +249,8 @@ impl Pbft {
         rules::may_commit(view as u64, view as u64, is_committed_below)
     }
 
-    /// The member's state after it stores the prepared certificate at height `at`, and commits if the rules allow.
+    /// The member's state after it stores the prepared certificate at height `at` and, if the rules allow, casts its
+    /// commit vote.
     fn certify(&self, state: &State, member: usize, at: usize) -> Option<Member> {
         let it = &state.members[member];
         let view = usize::from(it.view);
@@ -365,7 +366,7 @@ impl Polled for Pbft {
         })
     }
 
-    /// Marks never fall here, because no member restarts. [`super::pbft_window`] covers restarts.
+    /// The marks serve as floors: no member restarts here, so no mark falls. [`super::pbft_window`] covers restarts.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }

@@ -1,12 +1,13 @@
-//! PBFT's window, with stable blocks that lag and restarts: four members, one of them Byzantine.
+//! PBFT's window under restarts and lagging stable blocks: four members, one of them Byzantine.
 //!
-//! - The Byzantine member signs every prepare and commit, and reports any final block and any certificates that exist.
-//! - A member's stable block follows its decided block at any distance. A restart, possible at any time, resets the
+//! - The Byzantine member signs every prepare and commit vote, and reports any final block and any certificates that
+//!   exist.
+//! - A member's stable block may lag its decided block by any distance. A restart, possible at any time, resets the
 //!   decided block to the stable one and keeps the votes.
 //! - A view ends at any time, and the next starts from any quorum of reports.
 //!
-//! All three honest members are active, which takes too many states in [`super::pbft`] at two heights. To save states,
-//! members here change views together and leaders do not equivocate. The other model has neither restriction.
+//! This model covers two heights with all three honest members active, which takes too many states in [`super::pbft`].
+//! To save states, it adds two restrictions: members change views together, and leaders do not equivocate.
 
 use super::polls::{FALLS, FLOORS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, reads_stale, violates};
@@ -58,12 +59,12 @@ struct Member {
     decided: Id,
     /// Whether the member prepared the current view's block, by height from 1.
     prepared: [bool; HEIGHTS],
-    /// The member's latest commit at each height above its stable block, by height from 1.
+    /// The member's latest commit vote at each height above its stable block, by height from 1.
     commits: [Option<Certificate>; HEIGHTS],
 }
 
 impl Member {
-    /// The highest height that the member committed in view `oldest` or later, or 0.
+    /// The highest height at which the member cast a commit vote in view `oldest` or later; 0 if there is none.
     fn committed_since(&self, oldest: u8) -> usize {
         let counts = |commit: &Option<Certificate>| commit.is_some_and(|(view, _)| view >= oldest);
         self.commits.iter().rposition(counts).map_or(0, |index| index + 1)
@@ -78,7 +79,7 @@ struct State {
     /// The highest block that the view re-proposes, or its starting block if it re-proposes none.
     chosen: Id,
     members: [Member; HONEST],
-    /// Honest commits of the current view, by height from 1.
+    /// The number of honest commit votes in the current view, by height from 1.
     commits: [usize; HEIGHTS],
     certificates: BTreeSet<Certificate>,
     finals: BTreeSet<Id>,
@@ -110,7 +111,7 @@ enum Step {
 struct Pbft {
     /// Members vote for re-proposed blocks beyond the window.
     votes_beyond: bool,
-    /// A report that is too long is truncated, not withheld.
+    /// A member truncates a view-change report that exceeds the window, instead of withholding the report.
     truncates: bool,
     mistake: Option<Mistake>,
 }

@@ -7,11 +7,13 @@
 //! 2. No mark is below its member's floor.
 //! 3. If any quorum answers with its floors, the required mark covers every final block.
 //!
-//! By 1 and 2, an answer is at least its member's floor when the read began. Higher answers never lower the required
-//! mark, so by 3 the read is fresh. Any floors that pass the checks will do, so their definition need not be trusted.
+//! By 1 and 2, a member's answer is at least the floor that the member had when the read began. Higher answers never
+//! lower the required mark, so by 3 the read is fresh. This argument holds for any floors that pass the checks, so
+//! their definition need not be trusted.
 //!
-//! `tests/marks.rs` checks the two facts about [`marks::required`] that this uses: it is monotonic, and no quorum
-//! requires less than all members together. A Byzantine member therefore does most harm by answering 0.
+//! The models rely on two facts about [`marks::required`], which `tests/marks.rs` checks: neither raising an answer nor
+//! omitting an answer lowers the required mark. It therefore suffices to check one poll, in which all members answer
+//! and any Byzantine member answers 0.
 
 use stateright::{Model, Property};
 use witan_consensus::marks::{self, Mark};
@@ -24,20 +26,21 @@ pub const FRESH: &str = "every poll requires every final block";
 /// One mark for each honest member.
 pub type Marks = [Mark; 3];
 
-/// A mistake in the poll rule. Each model has those that apply to its engine.
+/// A mutant of the poll rule. Each model implements the mutants that apply to its engine.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mistake {
-    /// A mark is the newest block that its member has decided.
+    /// A member reports its newest decided block as its mark.
     DecidedMarks,
-    /// A reader needs one mark fewer than a quorum: f + 1, a minority, or all of a view but one.
+    /// A reader waits for `quorum - 1` marks. Depending on the engine, that is f + 1, a minority, or all but one of a
+    /// view's members.
     TooFewMarks,
     /// A reader trusts the decided height of a leader that has a successor.
     TrustsDeposedLeader,
     /// A reader trusts the decided height of the newest leader.
     TrustsNewLeader,
-    /// Primary-backup: a reader needs as many marks as a seal has signatures, which is one.
+    /// Primary-backup: a reader waits for only one mark, the quorum size of a seal.
     SealQuorum,
-    /// PBFT: a mark counts only the commits of the current view.
+    /// PBFT: a mark counts only the commit votes of the current view.
     CurrentViewOnly,
     /// HotStuff: only votes raise a mark.
     OrderVoteKeepsMark,
@@ -69,7 +72,7 @@ pub trait Polled: Model {
     /// holds every final block.
     fn newest_final(&self, state: &Self::State) -> Mark;
 
-    /// Whether a step lowers any floor. Storing this adds no states to a correct model, where it is always false.
+    /// Whether a step lowers any floor. In a correct model the result is always false, so storing it adds no states.
     fn lowers_a_floor(&self, last: &Self::State, next: &Self::State) -> bool {
         self.is_polled() && !are_at_least(self.floors(next), self.floors(last))
     }
@@ -109,14 +112,16 @@ fn keeps_floors<M: Polled>(model: &M, state: &M::State) -> bool {
     !M::has_floor_fallen(state) && are_at_least(model.marks(state), model.floors(state))
 }
 
-/// Checks condition 3. Mutants use actual marks, so that a counterexample is a stale read and not just a low floor.
+/// Checks condition 3. Under a mutant, members answer with their marks instead of their floors, so that a
+/// counterexample is a real stale read and not just a low floor.
 fn is_fresh<M: Polled>(model: &M, state: &M::State) -> bool {
     let newest = model.newest_final(state);
     let answers = || if model.mistake().is_some() { model.marks(state) } else { model.floors(state) };
     newest == 0 || model.required(state, answers()).is_none_or(|required| required >= newest)
 }
 
-/// Guards against [`is_fresh`] holding vacuously: with no final block, no completed poll, or only high marks.
+/// Whether a poll requires exactly the newest final block while some member's mark is still 0. Reaching such a state
+/// shows that [`is_fresh`] does not hold merely because no block is final, no poll completes, or all marks are high.
 fn is_tight<M: Polled>(model: &M, state: &M::State) -> bool {
     let marks = model.marks(state);
     if !marks.contains(&0) || marks == [0; 3] {

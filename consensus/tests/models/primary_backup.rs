@@ -55,7 +55,7 @@ enum Step {
     Propose {
         run: usize,
     },
-    /// A backup accepts the next block, or the primary writes it.
+    /// `member` stores the run's next block: a backup accepts it, or the primary writes its own copy.
     Accept {
         member: usize,
         run: usize,
@@ -121,8 +121,8 @@ impl Polled for PrimaryBackup {
         state.has_floor_fallen
     }
 
-    /// The height of each member's durable log, the lowest mark that it can report. In the real engine, the primary
-    /// also counts unwritten blocks, and a member that knows of its removal does not answer.
+    /// The height of each member's durable log, which is the lowest mark that the member can report. In the real
+    /// engine, the primary also counts unwritten blocks, and a member that knows of its removal does not answer.
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|member| match self.mistake {
             // A primary knows at once what is decided, and has yet to tell its backups.

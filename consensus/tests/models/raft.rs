@@ -7,8 +7,8 @@
 //! - Followers append one entry at a time, since a batch is equivalent to several messages.
 //! - Leaders create entries and advance their commit index at any time.
 //!
-//! No member is Byzantine. The term, vote and log survive a crash, except for entries that a leader has not yet
-//! written, even if followers already have them. Leadership and the commit index are lost.
+//! No member is Byzantine. The term, vote and written log entries survive a crash; leadership and the commit index do
+//! not. A crashed leader also loses its unwritten entries, even if followers already have them.
 
 use super::polls::{FALLS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, is_soak, reads_stale};
@@ -163,7 +163,8 @@ impl Raft {
         !candidacy.votes[member] && rules::may_vote(ballot, own, term as u64, index(candidate), theirs)
     }
 
-    /// The state after `member` receives the leader's entry at height `after + 1`, or a heartbeat if there is none.
+    /// The state after `member` receives the leader's entry at height `after + 1`, or a heartbeat if the leader has no
+    /// such entry.
     fn take(&self, state: &State, member: usize, term: usize, leader: usize, after: usize) -> Option<State> {
         let candidacy = state.candidacies[term - 1][leader].as_ref()?;
         let theirs = candidacy.log?;
@@ -255,7 +256,7 @@ impl Polled for Raft {
         state.has_floor_fallen
     }
 
-    /// Unwritten entries count, as in the engine.
+    /// A member's mark includes log entries that are not yet on disk, as in the engine.
     fn marks(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| match self.mistake {
             Some(Mistake::DecidedMarks) => it.commit.into(),

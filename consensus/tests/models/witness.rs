@@ -23,7 +23,7 @@ enum Message {
     Yes,
     Precommit,
     Acknowledge,
-    /// Ends the attempt, and another follows.
+    /// Ends the current attempt so that the coordinator can start the next.
     Retry,
     Decision {
         commits: bool,
@@ -77,11 +77,13 @@ enum Mutant {
     AbortsAfterPrecommit,
     SecondAppealWins,
     OutsiderAppeals,
-    /// A shard that has yet to see the prepare confirms an abort without telling the coordinator.
+    /// A participant that receives an abort verdict before the prepare confirms the verdict to the root group, but
+    /// sends the coordinator no `Decline`.
     NoDecline,
-    /// Clients are told of an abort verdict at once.
+    /// Clients are told of an abort verdict at once, before any shard confirms that it has aborted.
     AbortIsFinalAtRoot,
-    /// The root group does not resend a verdict to a shard that confirmed it before receiving the prepare.
+    /// The root group does not resend a verdict on appeal. A shard needs the second copy if it confirmed the verdict
+    /// first, and only then received the prepare and took its locks.
     VerdictIsSentOnce,
 }
 

@@ -182,7 +182,8 @@ fn describe_changes(old: Option<&SafetyState>, new: &SafetyState, names: &Names)
     words
 }
 
-/// Collects each sender's first signature from the messages that `part` selects. Also returns the first match's round.
+/// Collects each sender's first signature from the messages that `part` selects. Also returns the round of the first
+/// selected message.
 fn signatures(
     scene: &Scene<HotStuff>,
     part: impl Fn(&Message) -> Option<(Round, BlockId, Signature)>,

@@ -10,7 +10,7 @@
 //! forge n3 proposal v=0 on=base [time=2]                     a block, later than its parent by `time` ms
 //! forge n3 prepare v=0 block=101
 //! forge n3 commit v=0 block=101
-//! forge n3 viewchange v=1 [decided=101] [prepared=102,103]   without `prepared`, it hides what it committed
+//! forge n3 viewchange v=1 [decided=101] [prepared=102,103]   without `prepared`, n3 hides its prepared certificates
 //! ```
 
 use super::command::Command;

@@ -40,8 +40,8 @@ pub trait Told: Staged {
         None
     }
 
-    /// The timers that the script fires for `name`, given the engine's status and all timers that it has `set`. Each
-    /// comes with the time by which to advance the clock first, for engines that check the clock.
+    /// The timers that the script fires for `name`, chosen from the engine's `status` and the timers already `set`.
+    /// Each timer is paired with how far to advance the clock before firing it, because some engines check the clock.
     fn timers(
         name: &str,
         status: &EngineStatus,
@@ -85,7 +85,8 @@ impl Names {
         self.by_id.get(&id).map_or("?", String::as_str)
     }
 
-    /// A block's name, and the round or view that a certificate claims for it if that is not the block's own.
+    /// A block's name. If `view`, which a certificate claims for the block, differs from the block's own round or view,
+    /// the result also shows `view`.
     pub fn claimed(&self, id: BlockId, view: u64) -> String {
         let name = self.of(id);
         let own = self.by_name.get(name).filter(|_| name != "base").map_or(0, |header| header.tag);
