@@ -294,7 +294,7 @@ fn a_timeout_certificate_that_hides_its_highest_certificate_is_refused() {
         Message::Proposal(Proposal::sign(&setup.instance, &setup.key, block, justify, tc))
     };
     assert!(matches!(stage.verify(from, 0, sign(&proposal)), Err(Rejected::Inconsistent(_))));
-    // Lowering the timeout certificate's reported rounds to match the proposal invalidates the timeout signatures.
+    // Lowering `high_rounds` to match the forged `high_qc` invalidates the timeout signatures.
     proposal.tc.as_mut().unwrap().high_rounds.fill(0);
     assert_eq!(
         stage.verify(from, 0, sign(&proposal)).err(),
