@@ -47,9 +47,9 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long gossip message ids are cached to detect duplicates. Each costs about 200 bytes, and any peer can add
 /// entries. libp2p forwards no message that is older than half of this time.
 const DUPLICATE_CACHE_TIME: Duration = Duration::from_secs(10);
-/// Streams allowed per connection on top of the `2 * requests_per_peer` for requests; other protocols need about a
-/// dozen. A peer that exceeds the total loses the connection. By default the total is 96 streams in both directions
-/// together, whose receive windows add up to at most 32 MiB: see [`Yamux::new`].
+/// Streams allowed per connection for non-request protocols, which need about a dozen. The connection's limit is
+/// `2 * requests_per_peer + SPARE_STREAMS`, counting both directions, and a peer that exceeds it loses the connection.
+/// The default limit is 96 streams, whose receive windows total at most 32 MiB: see [`Yamux::new`].
 const SPARE_STREAMS: usize = 32;
 
 /// All protocols of a node. `admission` must come first, so that no other behaviour sees a refused connection.
@@ -107,8 +107,8 @@ impl Members {
     }
 }
 
-/// An alias of the request protocol, by which a node announces that it understands state sync requests. Witan 0.1.0
-/// penalizes the sender of an unknown request.
+/// An alias of the request protocol, by which a node announces that it understands state sync requests. They must be
+/// sent only to such nodes, because Witan 0.1.0 penalizes the sender of an unknown request.
 pub(crate) const STATE_SYNC: &str = "state-sync";
 /// Like [`STATE_SYNC`], for the requests that confirm a transaction's expiry and versions.
 pub(crate) const OUTCOMES: &str = "outcomes";

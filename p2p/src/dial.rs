@@ -51,7 +51,7 @@ impl Dialer {
         }
     }
 
-    /// Adds a peer's discovered address. If it also has a configured one, attempts alternate between the two.
+    /// Adds a peer's discovered address. If the peer also has a configured address, dials alternate between the two.
     pub(crate) fn discover(&mut self, address: PeerAddress, connected: bool, now: Instant) {
         let (node, is_new) = (address.node, !self.targets.contains_key(&address.node));
         if is_new {

@@ -28,7 +28,7 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_LOOKUPS: usize = 8;
 /// The interval at which a validator signs its address again, as a heartbeat for nodes that cannot reach it.
 const RENEWAL_MS: u64 = 5_000;
-/// The age up to which a record shows that its author is running.
+/// A record younger than this counts as evidence that its author is running.
 const FRESH_MS: u64 = 3 * RENEWAL_MS;
 /// The assumed bound on the difference between two validators' clocks.
 const CLOCK_SKEW_MS: u64 = 1_000;
@@ -165,7 +165,7 @@ impl Discovery {
         self.lost_ms.extend(validator.map(|node| (node, unix_ms())));
     }
 
-    /// Whether a validator has signed a record recently, and after its last connection with this node ended.
+    /// Whether a validator's latest record is both fresh and newer than the validator's last disconnect from this node.
     pub(crate) fn is_running(&self, node: NodeId) -> bool {
         let lost_ms = self.lost_ms.get(&node).map_or(0, |time| time.saturating_add(CLOCK_SKEW_MS));
         self.book
@@ -173,7 +173,8 @@ impl Discovery {
             .is_some_and(|it| it.time_ms > lost_ms && it.time_ms.abs_diff(unix_ms()) < FRESH_MS)
     }
 
-    /// Sends this validator's record to a new neighbour, or to all neighbours if the record is new.
+    /// Sends this validator's record to the neighbour `only`, or to all neighbours if `only` is `None`. If the address
+    /// has changed or a renewal is due, signs a new record and sends it to all neighbours regardless.
     fn publish(&mut self, kademlia: &mut Kademlia, mut only: Option<PeerId>) {
         let ip = Some(self.listen.ip()).filter(|ip| !ip.is_unspecified()).or(self.observed);
         let host_port = self.advertise.clone().or(ip.map(|ip| (ip.to_string(), self.listen.port())));
@@ -269,8 +270,8 @@ impl Discovery {
     }
 }
 
-/// Chooses the observed IP address to advertise: `known`, unless it is missing, or is loopback and `seen` is not. An
-/// IPv6 `seen` is ignored if the node listens only on IPv4.
+/// Chooses which observed IP address to advertise. Prefers a non-loopback address, and on a tie prefers `known` to
+/// `seen`. An IPv6 `seen` is ignored if the node listens only on IPv4.
 fn choose_observed(listen: SocketAddr, known: Option<IpAddr>, seen: Option<IpAddr>) -> Option<IpAddr> {
     let seen = seen.filter(|ip| ip.is_ipv4() || listen.is_ipv6());
     known.into_iter().chain(seen).min_by_key(IpAddr::is_loopback)

@@ -100,8 +100,8 @@ pub struct NetworkConfig {
     pub allowed: Option<Vec<NodeId>>,
     /// The groups whose gossip topics this node subscribes to.
     pub groups: Vec<GroupId>,
-    /// The subset of `groups` in which this node is a member. It gets their sealed headers without gossip, so it
-    /// subscribes to those topics only while a non-validator is connected, in order to forward them.
+    /// The subset of `groups` in which this node is a member. A member gets sealed headers without gossip, so it
+    /// subscribes to these groups' header topics only while a non-validator is connected and may need them forwarded.
     pub member_of: Vec<GroupId>,
     /// Resource limits.
     pub limits: Limits,
@@ -346,8 +346,8 @@ pub struct PeerInfo {
     pub queued_bytes: usize,
     /// The time since which the peer has been continuously connected.
     pub connected_since: SystemTime,
-    /// The failure detector's phi, from 0 to [`MAX_SUSPICION`]: a live peer leaves pings unanswered for this long with
-    /// a probability of at most 10^-phi.
+    /// The failure detector's phi, from 0 to [`MAX_SUSPICION`]. The probability that a live peer would leave pings
+    /// unanswered for as long as this peer has is at most 10^-phi.
     pub suspicion: u32,
 }
 

@@ -14,7 +14,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// Drops everything that peers outside the allowlist send to `B`. Such a peer also receives nothing, because its
-/// subscriptions and queries are dropped. Gossipsub's own blacklist would still publish to it.
+/// subscriptions and queries are dropped. Gossipsub's own blacklist is not enough, because gossipsub still publishes to
+/// blacklisted peers.
 pub(crate) struct ListedOnly<B: NetworkBehaviour> {
     inner: B,
     members: Members,
@@ -31,7 +32,8 @@ impl<B: NetworkBehaviour> ListedOnly<B> {
         ListedOnly { pacer: Some(Pacer::new(interval)), ..self }
     }
 
-    /// The caller must disconnect peers that enter or leave the allowlist, because they subscribe once per connection.
+    /// Replaces the membership. The caller must disconnect peers that enter or leave the allowlist: a peer announces
+    /// its subscriptions only once per connection, so `B`'s record of them would otherwise be wrong.
     pub(crate) fn set_members(&mut self, members: &Members) {
         self.members = members.clone();
     }

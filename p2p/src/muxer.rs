@@ -22,11 +22,13 @@ const WINDOW_GROWTH_BYTES: usize = 8 << 20;
 pub(crate) struct Yamux(yamux::Config);
 
 impl Yamux {
-    /// Allows `streams` streams on a connection, which buffers at most 256 KiB for each plus [`WINDOW_GROWTH_BYTES`].
+    /// Allows `streams` streams on a connection. The connection buffers at most `streams` * 256 KiB +
+    /// [`WINDOW_GROWTH_BYTES`].
     pub(crate) fn new(streams: usize) -> Yamux {
         let window = streams.saturating_mul(STREAM_WINDOW_BYTES).saturating_add(WINDOW_GROWTH_BYTES);
         let mut config = yamux::Config::default();
-        // Each setter asserts that the window covers all streams, so the limit is lifted in between.
+        // Both setters assert that the connection's window covers all streams, so remove the window limit while
+        // changing the stream count.
         config.set_max_connection_receive_window(None);
         config.set_max_num_streams(streams);
         config.set_max_connection_receive_window(Some(window));

@@ -316,8 +316,9 @@ impl Network {
         self.set_members_with_sources(validators, allowed, &[])
     }
 
-    /// Like [`Network::set_members`], and also lets the unlisted `sources` connect, so that this node can send them
-    /// requests. They take no part in gossip or discovery. Their own requests are delivered, for the caller to refuse.
+    /// Like [`Network::set_members`], but also admits `sources`: peers outside the allowlist to which this node needs
+    /// to send requests. Sources take no part in gossip or discovery. Requests from them are still delivered, so the
+    /// caller must refuse those.
     ///
     /// # Errors
     /// As [`Network::set_members`].
@@ -340,7 +341,7 @@ impl Network {
         self.command(Command::SetGroups { groups, member_of });
     }
 
-    /// Up to 64 peers that recently identified themselves with another chain, and not with this chain since.
+    /// Up to 64 recently seen peers whose latest identify message named another chain.
     pub fn other_chains(&self) -> Vec<OtherChain> {
         self.shared.others.list(std::time::Instant::now())
     }

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// The highest suspicion level, at which a disconnected peer is reported.
+/// The highest suspicion level. A disconnected peer is reported with this level.
 pub const MAX_SUSPICION: u32 = 99;
 /// The number of intervals from which the distribution is estimated.
 const WINDOW: usize = 100;
@@ -33,7 +33,8 @@ impl Detector {
         self.last = now;
     }
 
-    /// Returns phi, rounded down: a live peer stays silent for this long with a probability of at most 10^-phi.
+    /// Returns phi, rounded down. The probability that a live peer would stay silent from the last heartbeat until
+    /// `now` is at most 10^-phi.
     #[expect(clippy::cast_possible_truncation, reason = "the value is clamped")]
     pub(crate) fn level(&self, now: Instant) -> u32 {
         let count = self.intervals.len() as f64;

@@ -141,6 +141,6 @@ async fn lookups_by_a_non_validator_are_all_answered_at_up_to_25_per_second() {
         }
     })
     .await;
-    // A slow machine cannot violate a lower bound.
+    // Assert only a lower bound on the time, so that a slow machine cannot fail the test.
     assert!(started.elapsed() >= Duration::from_secs(1), "{:?}", started.elapsed());
 }

@@ -35,7 +35,8 @@ pub const CONTRACTS_PROTOCOL: u32 = 6;
 pub const FORCE_PROTOCOL: u32 = 6;
 /// The protocol version that introduced three-phase commit.
 pub const THREE_PHASE_PROTOCOL: u32 = 6;
-/// The protocol version that introduced channel repairs, unused epochs for added shards, and scaled deadlines of moves.
+/// The protocol version that introduced channel repairs. From this version on, an added shard also starts at a
+/// previously unused epoch number, and the deadlines of slot moves scale with the base timeout.
 pub const REPAIRS_PROTOCOL: u32 = 7;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
@@ -44,8 +45,9 @@ pub const MAX_ACTION_ACCOUNTS: usize = 256;
 /// The maximum number of transactions that one repair commits.
 pub const MAX_REPAIR_COMMITS: usize = 256;
 
-/// Identifies one unbroken consensus log of a validator in a group. A node draws a new ID when it loses its log, and
-/// votes only in epochs that list the ID that it holds.
+/// Identifies one incarnation of a validator's consensus log in a group. An epoch lists a log ID for each member, and a
+/// member votes only if its own ID matches. A node that loses its log generates a new ID, so it cannot contradict votes
+/// that it has forgotten.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
@@ -60,8 +62,8 @@ impl LogId {
     pub const GENESIS: LogId = LogId(Hash([0; 32]));
 }
 
-/// A change to the validators, engines or permissions. A `place` is a validator's index among all validators, which is
-/// never reused.
+/// A change to the validators, engines or permissions. A `place` is a validator's index in the network-wide list of
+/// validators. The place of a removed validator is never reused.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
@@ -89,7 +91,8 @@ pub enum Action {
         #[cfg_attr(feature = "schema", schemars(with = "Hash"))]
         evidence: Hash,
     },
-    /// Gives a validator's seats to another identity. This also rotates keys.
+    /// Replaces a validator's name and keys, keeping its place and group memberships. Use it to rotate keys or to
+    /// substitute another node.
     ReplaceValidator {
         /// The validator.
         place: ValidatorIndex,
@@ -150,12 +153,13 @@ pub enum Action {
         /// False to remove it.
         allowed: bool,
     },
-    /// A validator's own request for a vote in a group's next epoch, because it joins or has lost its log. It is signed
-    /// with the validator key, needs no operator, and creates no configuration version.
+    /// A validator's request to become a voting member in a group's next epoch, sent when it joins the group or has
+    /// lost its consensus log. The request is signed with the validator key, needs no operator approval, and creates no
+    /// configuration version.
     Enrol {
         /// The group.
         group: GroupId,
-        /// The group's latest epoch. The request is void in any other.
+        /// The group's latest epoch. The request has no effect in any other epoch.
         epoch: Epoch,
         /// The log with which the validator will vote.
         log: LogId,
@@ -181,7 +185,8 @@ pub enum Action {
         #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
         places: Vec<ValidatorIndex>,
     },
-    /// Starts moves like `moveSlots`, and retires a shard once it has no slots. A later move to that shard keeps it.
+    /// Moves a shard's slots to other shards, as `moveSlots` does, and retires the shard once it owns no slots. Moving
+    /// slots to the shard while it is draining cancels the retirement.
     DrainShard {
         /// The shard.
         group: GroupId,
@@ -202,20 +207,21 @@ pub enum Action {
     },
     /// The rebalancer's own request to move slots. It needs no operator, and creates no configuration version.
     Rebalance {
-        /// The version of the slot map for which it was planned. The request is void under any other.
+        /// The version of the slot map on which the plan is based. The request has no effect under any other version.
         map_version: u64,
         /// The slots and their new owners, in ascending order without overlap.
         #[borsh(deserialize_with = "bounded::<MAX_ACTION_RANGES, _, _>")]
         ranges: Vec<SlotAssignment>,
     },
-    /// A report by a member of a primary-backup shard that other members have failed, which asks for a view without them.
-    /// It is signed with the validator key, needs no operator, and creates no configuration version.
+    /// Reports failed members of a primary-backup shard, and requests a new view that excludes them. A member of the
+    /// shard signs the report with its validator key. The report needs no operator approval, and creates no
+    /// configuration version.
     Suspect {
         /// The shard.
         group: GroupId,
         /// The reporter's epoch.
         epoch: Epoch,
-        /// The reporter's view. The report is void in any other.
+        /// The reporter's view number. The report has no effect in any other view.
         view: u64,
         /// The committee indices of the suspected members.
         #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
@@ -223,7 +229,8 @@ pub enum Action {
         /// Whether the reporter's log holds a block of this epoch.
         has_block: bool,
     },
-    /// Lets an account write the keys under a prefix, or revokes that. The first grant protects the prefix.
+    /// Grants or revokes an account's permission to write the keys under a prefix. The first grant makes the prefix
+    /// protected: from then on, writing under it requires a grant.
     AllowWriter {
         /// The prefix, in hex.
         #[serde(with = "hex_prefix")]
@@ -249,7 +256,9 @@ pub enum Action {
     StartGeneration {
         /// The group's new base block and members.
         recovery: Recovery,
-        /// The seconds since 2020 at the recovery. It is the floor for the top 32 bits of the group's later versions.
+        /// The generation number: the time of the recovery, in seconds since the start of 2020 (UTC). The top 32 bits
+        /// of every key version that the group assigns afterwards are at least this number, so new versions exceed any
+        /// that were lost.
         generation: u32,
     },
     /// Limits the validators that a primary-backup shard may recruit in place of a failed member.
@@ -262,7 +271,8 @@ pub enum Action {
         #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
         places: Vec<ValidatorIndex>,
     },
-    /// Limits the bytes that all accounts outside the allowed signers may together add to each shard.
+    /// Limits the bytes that accounts other than the allowed signers may add to each shard. All such accounts share one
+    /// budget.
     SetOpenBudget {
         /// Bytes per shard and minute of block time, up to 2^40, or 0 for no limit.
         bytes_per_minute: u64,
@@ -277,8 +287,9 @@ pub enum Action {
         outgoing: u64,
         /// The position below which the messages from `other` to `group` are skipped.
         incoming: u64,
-        /// The prepared transactions to apply instead of releasing them. A list of 256 may be incomplete, so the action
-        /// then does nothing else.
+        /// The prepared transactions to commit instead of aborting. A list of the maximum length, 256, may be
+        /// incomplete. In that case the action only commits the listed transactions, and another repair must reconnect
+        /// the shards.
         #[serde(with = "text_list")]
         #[cfg_attr(feature = "schema", schemars(with = "Vec<TxId>"))]
         #[borsh(deserialize_with = "bounded::<MAX_REPAIR_COMMITS, _, _>")]
@@ -340,7 +351,7 @@ pub struct SlotAssignment {
     pub to: GroupId,
 }
 
-/// A new epoch that operators impose on a group, in place of the one that its own quorum would have ended.
+/// A new epoch that operators impose on a group that has lost its quorum and so cannot end its current epoch.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -84,7 +84,8 @@ impl PartialEq for Claims {
 impl Eq for Claims {}
 
 impl Claims {
-    /// Drains the queue and verifies it. On `false`, every check that deferred a signature must be repeated.
+    /// Drains the queue, and returns whether all its signatures are valid. If not, the caller must repeat every check
+    /// that queued a signature.
     pub fn are_right(&self, scheme: Scheme) -> bool {
         let claimed = mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         // The messages of one batch often carry the same certificate.
@@ -158,7 +159,7 @@ impl Committee {
             .is_some_and(|items| self.first_invalid(items).is_none())
     }
 
-    /// Adds signatures that the caller knows to be valid to the cache.
+    /// Caches signatures that the caller knows to be valid.
     pub(crate) fn cache(&self, message: &[u8], signatures: &QuorumSignatures) {
         let item =
             |(by, signature)| Some(Signed { key: *self.key(by)?, message: message.to_vec(), signature });

@@ -40,8 +40,9 @@ const fn small(number: u8) -> [u8; 32] {
     bytes
 }
 
-/// The y coordinates of all small-order points, in little endian without the sign bit of x: 0, 1, -1, the two of order
-/// 8, and the non-canonical encodings of 0 and 1 (plus the field order), which ZIP-215 also accepts.
+/// The y coordinates of all small-order points, in little endian without the sign bit of x. They are 0, 1, -1, the two
+/// values for points of order 8, and p and p + 1, where p is the field order. ZIP-215 accepts p and p + 1 as
+/// non-canonical encodings of 0 and 1.
 const SMALL_ORDER: [[u8; 32]; 7] = [
     small(0),
     small(1),
@@ -294,7 +295,7 @@ impl SecretKey {
         SecretKey { scheme: Scheme::Ed25519, secret: Secret::Local(signing) }
     }
 
-    /// A key whose secret a remote signer holds. Every signature that it makes is [`Signature::BLANK`].
+    /// A placeholder for a key held by a remote signer. Signing with the placeholder returns [`Signature::BLANK`].
     pub fn remote(public: PublicKey) -> SecretKey {
         SecretKey { scheme: Scheme::Ed25519, secret: Secret::Remote(public) }
     }

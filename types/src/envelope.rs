@@ -22,7 +22,8 @@ pub struct Contents {
     pub destination: GroupId,
     /// The position of the first message in the channel. Positions count from 0, without gaps.
     pub first: u64,
-    /// Cumulative acknowledgement: the number of messages consumed from the receiver, which may now discard them.
+    /// Cumulative acknowledgement for the reverse channel: the number of messages from `destination` that the sending
+    /// group has consumed. `destination` may discard those messages.
     pub consumed: u64,
     /// The messages, in order. Empty if the envelope is only an acknowledgement.
     #[borsh(deserialize_with = "messages")]

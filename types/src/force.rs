@@ -67,7 +67,8 @@ pub(crate) fn check_alone(transaction: &Transaction) -> Result<(), TransactionEr
     if !transaction.is_forced() || is_alone() { Ok(()) } else { Err(TransactionError::ForceAlone) }
 }
 
-/// Rejects writes to balances, which must be conserved, and to a contract's descriptor and code, which must match.
+/// Validates a forced write. It must not change a balance, because the total supply is fixed, nor a contract's
+/// descriptor or code, because those must match each other.
 pub(crate) fn check_write(key: &Key, value: &ForcedValue) -> Result<(), TransactionError> {
     let is_allowed = if state_owner(key).is_some() {
         matches!(value, ForcedValue::Bytes(_))

@@ -1,7 +1,8 @@
 //! Generations. From protocol version 6 every recovery starts one, so that new key versions exceed any that were lost.
 //!
-//! A backup has no record of later generations, so the number comes from the clock: the seconds since 2020. Genesis,
-//! and recoveries under earlier protocol versions, have generation 0.
+//! A group restored from a backup cannot know which generations started after the backup, so a counter could repeat.
+//! The generation number is therefore the time in seconds since 2020. Genesis, and recoveries under earlier protocol
+//! versions, have generation 0.
 
 use crate::ids::Epoch;
 
@@ -9,7 +10,8 @@ use crate::ids::Epoch;
 const ORIGIN_MS: u64 = 1_577_836_800_000;
 const EPOCH_BITS: u32 = 20;
 
-/// The highest epoch that a recovery may start. It leaves room for later epochs below 2^53, JSON's exact limit.
+/// The highest epoch that a recovery may start. It leaves room for later epochs to stay below 2^53, above which JSON
+/// numbers lose precision.
 pub const MAX_RECOVERY_EPOCH: Epoch = Epoch(1 << (u32::BITS + EPOCH_BITS));
 
 /// The generation at a time in Unix milliseconds: 0 before 2020, and `u32::MAX` from 2156 on.

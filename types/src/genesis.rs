@@ -134,7 +134,7 @@ impl FromStr for EngineKind {
     }
 }
 
-/// A validator. Its position in this list determines its order in every committee that it belongs to.
+/// A validator. Every committee orders its members by their positions in the network's list of validators.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -209,7 +209,8 @@ pub struct Genesis {
     #[serde(default, with = "hex32_list", skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<NodeId>"))]
     pub followers: Vec<NodeId>,
-    /// The accounts that may change the configuration, and their approval threshold. Without operators it is immutable.
+    /// The accounts that may change the configuration, and their approval threshold. Without operators, the
+    /// configuration is immutable.
     #[serde(default, skip_serializing_if = "Operators::is_empty")]
     pub operators: Operators,
     /// All groups; group 0 is the root.
@@ -286,7 +287,7 @@ impl Genesis {
         self.groups.iter().find(|entry| entry.id == group).map(|entry| entry.engine)
     }
 
-    /// The protocol version at which the network starts: the first that has all its engines.
+    /// The protocol version at which the network starts: the oldest that supports every engine in this genesis.
     pub fn protocol(&self) -> u32 {
         self.groups.iter().map(|group| group.engine.protocol()).fold(FIRST_PROTOCOL, u32::max)
     }

@@ -10,8 +10,8 @@ use std::io::{Read, Result, Write};
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A signed transaction with its cached id and encoded size. It is immutable, so they stay correct, and clones share
-/// the transaction. Only the transaction is encoded: decoding recomputes the id and size.
+/// A signed transaction with its cached id and encoded size. The transaction is immutable, so the cached values stay
+/// correct. Clones share the transaction. The id and size are not encoded: decoding recomputes them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct IdentifiedTransaction {
     id: TxId,

@@ -203,7 +203,8 @@ pub enum Op {
         /// Its lifetime from the time of the block that renews it: 1 to [`MAX_TTL_MS`] milliseconds.
         ttl_ms: u64,
     },
-    /// Like `Add`, but fails unless the result is within bounds. Unlike a check, it allows concurrent adds to the key.
+    /// Like `Add`, but fails unless the result is within `min..=max`. Unlike an `Add` guarded by a [`Check`], this op
+    /// allows concurrent adds to the key.
     AddBounded {
         /// The key.
         key: Key,
@@ -261,7 +262,8 @@ pub enum Op {
         /// The amount that moves from the contract to the signer. The method must pay exactly this.
         withdraw: u128,
     },
-    /// Sets a key of any owner. Only a devnet's [`forcing_account`](crate::Genesis::forcing_account) may sign.
+    /// Sets a key regardless of its owner. The signer must be a devnet's
+    /// [`forcing_account`](crate::Genesis::forcing_account).
     Force {
         /// The key: neither a balance, nor a contract's descriptor or code.
         key: Key,

@@ -8,7 +8,8 @@ use crate::hash::{Hash, sha256};
 use crate::lookup::Lookup;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The capacity of each of a signer's two generations. When the newer one fills, the older one is discarded.
+/// Each signer's entries are kept in two maps ("generations") of this capacity. When the newer map fills, the older map
+/// is discarded.
 const GENERATION: usize = 56;
 /// The maximum number of signers: twice `MAX_VALIDATORS`. A further signer clears the cache.
 const MAX_SIGNERS: usize = 256;

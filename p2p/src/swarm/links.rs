@@ -153,7 +153,8 @@ impl Driver {
         peer.link = Link::Open(connection, writer.abort_handle());
     }
 
-    /// Schedules a retry after the outbound stream was refused or broke, unless the link has left that connection.
+    /// Schedules a retry after the outbound stream was refused or broke. Does nothing if the link no longer uses
+    /// `connection`.
     pub(super) fn on_writer_ended(&mut self, node: NodeId, connection: ConnectionId) {
         if let Some(peer) = self.peers.get_mut(&node)
             && peer.link.connection() == Some(connection)

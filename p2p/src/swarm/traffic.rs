@@ -44,7 +44,8 @@ impl Driver {
     }
 
     /// Subscribes to the `own_headers` topics only while a peer without a validator link is connected, as that peer may
-    /// depend on this node to forward them. Validators are all connected directly to the publisher.
+    /// depend on this node to forward sealed headers. Validators need no forwarding, because they are all connected
+    /// directly to the publisher.
     pub(super) fn update_header_subscriptions(&mut self) {
         let needed = self.peers.values().any(|peer| !self.members.partners.contains(&peer.id));
         if std::mem::replace(&mut self.forwards_headers, needed) == needed {
@@ -93,7 +94,8 @@ impl Driver {
             return;
         };
         if message.data.len() > MAX_PAYLOAD_BYTES_SENT {
-            // Delivered here but never forwarded: the next receiver might stop reading the stream.
+            // Deliver the message locally, but do not forward it: it may exceed the next receiver's size limit, which
+            // would make that receiver stop reading the stream.
             let gossip = &mut self.swarm.behaviour_mut().gossip;
             gossip.report_message_validation_result(&message_id, source, MessageAcceptance::Ignore);
         }

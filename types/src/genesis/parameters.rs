@@ -9,7 +9,8 @@ use std::time::Duration;
 const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
 /// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
 const BLOCKS_PER_TIMEOUT: u64 = 4;
-/// View timeouts per maximum transaction lifetime. Clients use half, which still outlasts several failed leaders.
+/// The maximum transaction lifetime is chosen to span at least this many view timeouts. Clients use at most half of
+/// that lifetime, which still outlasts several failed leaders.
 const TIMEOUTS_PER_LIFETIME: u64 = 16;
 
 /// Parameters shared by all validators.
@@ -19,8 +20,8 @@ const TIMEOUTS_PER_LIFETIME: u64 = 16;
 pub struct Parameters {
     /// The minimum interval between blocks, in milliseconds.
     pub block_time_ms: u64,
-    /// The interval at which an idle group produces an empty block, in milliseconds, aligned to multiples of this
-    /// value.
+    /// The interval at which an idle group produces an empty block, in milliseconds. These blocks are due at multiples
+    /// of the interval.
     pub idle_interval_ms: u64,
     /// The initial view timeout, in milliseconds.
     pub base_timeout_ms: u64,
@@ -30,7 +31,8 @@ pub struct Parameters {
     pub max_tx_lifetime_ms: u64,
     /// The maximum lead of a block's time over a voter's clock, in milliseconds.
     pub max_drift_ms: u64,
-    /// The maximum total size of a block's transactions, in bytes. Those in named batches count half.
+    /// The maximum total size of a block's transactions, in bytes. Transactions in a batch that the block references by
+    /// digest count at half their size.
     pub max_block_bytes: u64,
     /// The time after which a cross-shard transaction is aborted if a participant has not voted, in milliseconds of the
     /// coordinator's block time.
@@ -56,8 +58,8 @@ impl Default for Parameters {
 }
 
 impl Parameters {
-    /// The defaults with this block time, and with timeouts that are long enough for it. Up to 250 ms, no other value
-    /// changes.
+    /// The default parameters with this block time, and with timeouts lengthened to suit it. A block time of up to 250
+    /// ms leaves all other defaults unchanged.
     pub fn for_block_time(block_time_ms: u64) -> Parameters {
         let usual = Parameters::default();
         let base_timeout_ms =
@@ -72,19 +74,21 @@ impl Parameters {
         }
     }
 
-    /// Scales `wait`, chosen for the default parameters, by the ratio of the base timeout to its default, but never
-    /// down. The base timeout is immutable and bounds the block time, so the genesis parameters always suffice.
+    /// Adapts a `wait` chosen for the default parameters to a slower network: multiplies it by
+    /// `max(1, base_timeout_ms / default base_timeout_ms)`. Callers may use the genesis parameters even after a
+    /// configuration change, because the base timeout is immutable and bounds the block time.
     pub fn scale(&self, wait: Duration) -> Duration {
         Duration::from_millis(self.scale_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)))
     }
 
-    /// [`Parameters::scale`] in milliseconds. Executing slot moves depends on its results, so they must never change.
+    /// [`Parameters::scale`] in milliseconds. The formula must never change, because block execution derives the
+    /// deadlines of slot moves from it.
     pub fn scale_ms(&self, wait_ms: u64) -> u64 {
         (wait_ms.saturating_mul(self.base_timeout_ms) / Parameters::default().base_timeout_ms).max(wait_ms)
     }
 
-    /// The lifetime in milliseconds for a new transaction: `usual_ms` [scaled](Parameters::scale), and at most half of
-    /// the limit, which leaves room for a clock that is ahead of the network's.
+    /// The lifetime in milliseconds for a new transaction: `usual_ms` [scaled](Parameters::scale), and capped at
+    /// `max_tx_lifetime_ms / 2`. The cap leaves room for a client whose clock is ahead of the network's.
     pub fn lifetime_ms(&self, usual_ms: u64) -> u64 {
         self.scale_ms(usual_ms).min(self.max_tx_lifetime_ms / 2)
     }
