@@ -21,13 +21,13 @@ impl<P> Default for Blanks<P> {
 }
 
 impl<P: PartialEq> Blanks<P> {
-    /// Adds a statement whose record is reported by the next call of [`Blanks::on_recorded`].
+    /// Adds a statement that is not yet durable. The next [`Blanks::on_recorded`] gives its record's sequence number.
     pub(crate) fn push(&mut self, key: P, statement: Unsigned) {
         self.waiting.push_back((None, key, statement));
     }
 
-    /// Adds a durable statement, and drops the previous one with the same key. If that were dropped any earlier, a
-    /// crash could restore it after later statements were signed.
+    /// Adds a durable statement, replacing the one with the same key. The old statement must stay queued until now:
+    /// otherwise a crash could restore it, still unsigned, after the signer has signed later statements.
     pub(crate) fn push_durable(&mut self, key: P, statement: Unsigned) {
         self.durable.retain(|(earlier, _)| *earlier != key);
         self.durable.push((key, statement));

@@ -127,8 +127,8 @@ impl<T> Chain<T> {
         held.map_or(self.root.0.height, |entry| entry.block.header.height)
     }
 
-    /// Handles a new stable block by dropping old entries beyond the limits. If the chain lacks that block, resets the
-    /// chain to it and returns false.
+    /// Handles a new stable block by dropping old entries beyond the limits. If the chain lacks `stable`, empties the
+    /// chain, makes `stable` the root and returns false.
     pub(crate) fn settle_at(&mut self, stable: &Header) -> bool {
         if self.at(stable.height).is_none_or(|(_, id)| id != stable.id()) {
             *self = Chain::new(stable);

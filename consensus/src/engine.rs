@@ -419,7 +419,8 @@ pub trait Engine: Sized + Debug {
     /// The timer whose expiry abandons the current view, or `None` if it is not running.
     fn view_timer(&self) -> Option<Self::Timer>;
 
-    /// A failure report. The host must keep submitting it to the view service (the root group) while it is returned.
+    /// The current failure report. As long as there is one, the host must keep submitting it to the view service (the
+    /// root group).
     fn suspicion(&self) -> Option<Suspicion> {
         None
     }

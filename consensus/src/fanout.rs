@@ -8,7 +8,7 @@ use crate::engine::{Setup, To};
 use std::time::Duration;
 use witan_types::{Committee, SignerSet, ValidatorIndex};
 
-/// The cap on the retransmission delay is one base timeout per this many members, up to [`MAX_SLOWDOWN`] of them.
+/// The retransmission delay is capped at `members / MEMBERS_PER_SLOWDOWN` base timeouts, clamped to `1..=MAX_SLOWDOWN`.
 const MEMBERS_PER_SLOWDOWN: usize = 8;
 const MAX_SLOWDOWN: usize = 8;
 /// The number of peers that are asked for a missing certificate. A few suffice: usually all have it or none does.
@@ -56,8 +56,8 @@ impl Fanout {
         self.collectors.contains(member) || (member == self.me && self.collects())
     }
 
-    /// The next few collectors after this member, in committee order. It asks them for any certificate that it has
-    /// missed, because peers skip the first retransmission of its vote as redundant.
+    /// The next few collectors after this member, in committee order. This member asks them for missed certificates.
+    /// Retransmitting its vote is not enough, because peers skip the first retransmission as redundant.
     pub fn neighbours(&self) -> Vec<ValidatorIndex> {
         let (after, before): (Vec<_>, Vec<_>) = self.collectors.iter().partition(|member| *member > self.me);
         after.into_iter().chain(before).take(NEIGHBOURS).collect()
@@ -90,8 +90,8 @@ impl Fanout {
     }
 }
 
-/// The backoff of a large group's retransmissions. A broadcast by every member can itself delay the next block beyond
-/// the next retransmission, so progress lowers the backoff by one step and does not reset it.
+/// The backoff of a large group's retransmissions. When all members retransmit, the load can delay the next block
+/// enough to trigger another retransmission. Progress therefore lowers the backoff by one step instead of resetting it.
 #[derive(Clone, Debug, Default)]
 pub struct Backoff {
     doublings: u32,
@@ -99,7 +99,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// The doublings that take half a base timeout to the longest delay.
+    /// The number of doublings from the shortest delay (half a base timeout) to the longest.
     const MAX_DOUBLINGS: u32 = MAX_SLOWDOWN.ilog2() + 1;
 
     /// Records a retransmission.
@@ -119,8 +119,8 @@ impl Backoff {
         (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(slowdown(members)))
     }
 
-    /// The larger of [`Backoff::delay`] (capped at half the maximum timeout) and `shortest`. Without vote collection,
-    /// always `shortest`.
+    /// The retransmission delay: `max(shortest, min(delay, max_timeout / 2))`, where `delay` is [`Backoff::delay`].
+    /// Without vote collection, always `shortest`.
     pub(crate) fn at_least(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
         let delay = self.delay(setup.committee.size(), setup.base_timeout).min(setup.max_timeout / 2);
         if fanout.collects() { delay.max(shortest) } else { shortest }

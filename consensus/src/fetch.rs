@@ -124,8 +124,8 @@ impl Fetching {
         None
     }
 
-    /// Moves detached blocks into the tree where possible. Evicts the lowest of any excess, since sealed blocks fill
-    /// the gap from below. If the buffer is full, returns the height up to which sealed blocks are needed.
+    /// Moves detached blocks into the tree where possible. If too many remain, evicts the lowest, since sealed blocks
+    /// fill the gap from below. If the buffer is full, returns the height up to which sealed blocks are needed.
     pub(crate) fn attach(&mut self, tree: &mut Tree) -> Option<Height> {
         let root = tree.root().height;
         // Ascending, so parents come first.
@@ -180,7 +180,8 @@ impl Fetching {
         self.unrecorded().next().filter(|_| is_full).map(|lowest| lowest.saturating_sub(1))
     }
 
-    /// The first request for each missing block, with its recipient. Blocks that `may_be_coming` are only noted.
+    /// The first request for each missing block, with its recipient. A block for which `may_be_coming` is true is
+    /// recorded as missing, but not requested yet.
     pub(crate) fn ask(
         &mut self,
         tree: &Tree,
@@ -203,8 +204,8 @@ impl Fetching {
         requests
     }
 
-    /// Requests each block that is still missing from the next peer. Unlike [`Fetching::ask`], this also fetches while
-    /// the buffer is full, because no sealed blocks will fill the gap if nothing in it is decided.
+    /// Retries the request for each missing block, with the next peer. Unlike [`Fetching::ask`], this also fetches
+    /// while the buffer is full: if no block in the gap is decided, no sealed blocks will arrive to fill it.
     pub(crate) fn ask_again(
         &mut self,
         tree: &Tree,
@@ -229,8 +230,8 @@ impl Fetching {
         requests
     }
 
-    /// Answers a request, subject to a rate limit because a response can be thousands of times larger. Heights up to
-    /// `new_up_to` that this peer has not been served before are exempt.
+    /// Answers a request. Responses are rate-limited, because they can be thousands of times larger than requests. The
+    /// limit does not apply to heights up to `new_up_to` that this peer has not been served before.
     pub(crate) fn answer(
         &mut self,
         tree: &Tree,
@@ -273,7 +274,8 @@ fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(B
 }
 
 /// Builds a request to the next peer in rotation: the goal's builder, then the signers, starting after this member.
-/// With round-robin leaders, the next leader thus asks its predecessor, whose block did not arrive, last.
+/// This member's predecessor is thus the last signer asked. That helps a round-robin leader, whose predecessor is the
+/// proposer that failed to deliver the block.
 fn next_request(
     tree: &Tree,
     me: ValidatorIndex,

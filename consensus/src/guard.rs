@@ -73,7 +73,7 @@ impl Wire for Memory {
     const MAX_BYTES: usize = 16 * 1024;
 }
 
-/// `Ok(true)` if a statement is allowed and has changed the signing history, `Ok(false)` if it is allowed and has not.
+/// `Ok(changed)` if a statement is allowed, where `changed` tells whether the signing history was updated.
 type Verdict = Result<bool, Refusal>;
 
 impl Memory {

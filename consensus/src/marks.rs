@@ -1,14 +1,14 @@
 //! Linearizable reads without ordering a block: the rule by which a node learns that its ledger is up to date.
 //!
-//! The node polls the members for their *marks*. Before any honest node executes a block, a quorum has raised its marks
-//! to that block, and they never fall below it again. Any two quorums share an honest member. A node whose ledger has
-//! reached the marks of a quorum, all taken after some moment, has therefore executed every block that was executed by
-//! then.
+//! The node polls the members for their *marks*: upper bounds on the blocks that each has helped to decide. Before any
+//! honest node executes a block, a quorum of members have raised their marks to that block, and these marks never fall
+//! below it again. That quorum shares an honest member with any quorum that answers the poll. So once the node's ledger
+//! has reached the marks of a quorum, it contains every block that an honest node executed before the poll.
 //!
 //! | Engine | Mark | Quorum |
 //! |---|---|---|
 //! | HotStuff | the round of the lock, which both commit rules raise | a Byzantine quorum |
-//! | PBFT | the highest height that is decided, or has this member's commit in any view | a Byzantine quorum |
+//! | PBFT | the highest height that is decided, or has this member's commit vote in any view | a Byzantine quorum |
 //! | Raft, Paxos | the height of the last log entry | a majority |
 //! | Primary-backup | the height of the last log entry | all members of any sealed view |
 //!

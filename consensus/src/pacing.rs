@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{ValidatorIndex, sha256};
 
-/// The base timeout multiplied by 1.5 to the power of `times`, capped at the maximum timeout.
+/// `min(base_timeout * 1.5^times, max_timeout)`.
 pub(crate) fn backed_off(setup: &Setup, times: u64) -> Duration {
     let mut timeout = setup.base_timeout.min(setup.max_timeout);
     for _ in 0..times.min(64) {
@@ -116,9 +116,10 @@ impl RateLimit {
         self.new_above(member, (now, gap), 0).is_some()
     }
 
-    /// Limits the serving of items numbered up to `newest`, and returns the number above which `member` may be served.
-    /// Once per `gap` this is 0. Otherwise it is the highest number already served, or `None` if no item is newer. New
-    /// items thus never wait, while a flood of requests gets each item only once per interval.
+    /// Rate-limits a request for items numbered up to `newest`. `Some(n)` allows sending `member` the items above `n`.
+    /// The first request in each interval of length `gap` gets `Some(0)`. Later requests get the highest number already
+    /// served, or `None` if no item is newer. New items thus never wait, while a flood of requests gets each item only
+    /// once per interval.
     pub(crate) fn new_above(
         &mut self,
         member: ValidatorIndex,

@@ -8,7 +8,7 @@ use witan_types::BlockId;
 pub enum Statement {
     /// A vote for a block.
     Vote {
-        /// Whether this is a HotStuff order vote or a PBFT commit, which the sender's later reports must reflect.
+        /// Whether this is a HotStuff order vote or a PBFT commit vote, which the sender's later reports must reflect.
         is_final: bool,
         /// The round or view.
         view: u64,
@@ -21,7 +21,8 @@ pub enum Statement {
     Report {
         /// The round or view that the sender abandons.
         view: u64,
-        /// The round or height up to which the report reflects the sender's final votes. It may omit higher votes.
+        /// The round or height up to which the report reflects the sender's order votes or commit votes. The report may
+        /// omit higher votes.
         covers: u64,
     },
 }

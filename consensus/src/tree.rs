@@ -68,7 +68,7 @@ impl Tree {
         self.kept.get(&id).map(|kept| Place::of(&kept.block.header, id, self.base))
     }
 
-    /// Adds a block if its parent is in the tree at the preceding height, and returns whether that is the case.
+    /// Adds a block if its parent is in the tree at the preceding height. Otherwise returns false.
     pub(crate) fn insert(&mut self, id: BlockId, kept: Kept) -> bool {
         let header = &kept.block.header;
         let fits = self

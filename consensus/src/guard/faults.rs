@@ -35,9 +35,9 @@ pub enum PlantedFault {
     VotesInOldView,
     /// PBFT: a vote at a height that has left the window.
     VotesBelowWindow,
-    /// PBFT: a view change that hides a commit.
+    /// PBFT: a view change that omits a commit vote.
     HidesCommit,
-    /// PBFT: a view change that hides a commit that has left the window.
+    /// PBFT: a view change that omits a commit vote at a height below the window.
     HidesDroppedCommit,
     /// PBFT: two different new-view messages for one view.
     AnnouncesTwice,

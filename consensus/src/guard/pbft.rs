@@ -1,4 +1,5 @@
-//! The guard's PBFT rules: views only rise, a view has one block per height, and a view change reports every commit.
+//! The guard's PBFT rules: views only rise, a view has one block per height, and a view change reports every commit
+//! vote above its decided height.
 
 use super::claim::decode;
 use super::{PlantedFault, Refusal, Verdict};
@@ -40,7 +41,7 @@ pub(super) struct Signed {
     view: View,
     /// The lowest height whose votes are remembered.
     floor: Height,
-    /// The highest height with a commit below the floor.
+    /// The highest height below `floor` at which a commit vote was signed.
     dropped_commit: Height,
     prepares: BTreeMap<Height, Given>,
     commits: BTreeMap<Height, Given>,
@@ -87,8 +88,9 @@ impl Signed {
         Ok(true)
     }
 
-    /// Whether a view change to `next` omits a signed commit above its decided height. A commit in view `next` itself
-    /// always counts as omitted: it may have overwritten an earlier commit, and no valid view change can report it.
+    /// Whether a view change to `next` omits a commit vote above the decided height in `claims`. A commit vote from
+    /// view `next` itself always counts as omitted: no valid view change to `next` can report it, and it may have
+    /// overwritten the guard's record of an earlier vote.
     fn is_hidden_by(&self, next: View, claims: &Claims, planted: Planted<PlantedFault>) -> bool {
         let is_reported = |height: Height, view: View| {
             view < next && claims.prepared.iter().any(|it| it.block.height == height && it.view >= view)

@@ -16,7 +16,7 @@ impl HotStuff {
     pub(super) fn send_signed(&mut self, message: &Message) {
         let recipients = match message {
             _ if !self.fanout.collects() => None,
-            // The next leader also collects votes, so that the proposer cannot delay it by withholding the QC.
+            // The next leader also collects votes, so the proposer cannot stall the next round by withholding the QC.
             Message::Vote(vote) => {
                 self.recipients(vote, self.leader_above(vote.block, vote.round.saturating_add(1)))
             }

@@ -34,10 +34,10 @@
 //! a [`TimeoutCertificate`] (TC), which starts the next round and carries the highest of those QCs to the next leader.
 //! Only a QC or a TC advances the round. The timer backs off over consecutive failed rounds.
 //!
-//! [`leader_of`] skips members that proposed none of the last 2n blocks, unless there are more than f of them. It reads
-//! only the chain that a proposal extends, so all members that hold the parent agree on the leader. A skipped member
-//! keeps one in [`TRIAL_TURNS`] of its turns, which lets it return. Leaders that failed their last turn or are much
-//! slower than their peers get a shorter timeout. Safety depends on none of these policies.
+//! [`leader_of`] skips members that proposed none of the last 2n blocks, unless there are more than f such members. It
+//! reads only the chain that a proposal extends, so all members that hold the parent agree on the leader. A skipped
+//! member still leads one in [`TRIAL_TURNS`] of its turns, so it can rejoin the rotation. Leaders that failed their
+//! last turn or are much slower than their peers get a shorter timeout. Safety depends on none of these policies.
 //!
 //! # Safety rules
 //!

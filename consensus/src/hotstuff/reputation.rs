@@ -23,8 +23,8 @@ pub fn home_of(round: Round, size: usize) -> ValidatorIndex {
     member_after(round, 0, size_of(size))
 }
 
-/// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes, or none in a
-/// trial. The first substitute changes with each rotation.
+/// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes. The first
+/// substitute changes with each rotation. A trial round has no substitutes.
 pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = ValidatorIndex> + use<> {
     let size = size_of(committee.size());
     let turn = round / size;

@@ -48,7 +48,8 @@ impl HotStuff {
         }
     }
 
-    /// An upper bound on the parent round of `vote`, which is not logged. No later timeout reports a lower QC.
+    /// The lock to declare to the signer for `vote`. The round of the block's parent is not logged, so this is an upper
+    /// bound on that round, low enough that no later timeout reports a QC below the bound.
     fn lock_of(&self, vote: &Vote) -> Round {
         let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
         let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);

@@ -11,13 +11,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use witan_types::ValidatorIndex;
 
-/// A slow leader's average round exceeds this multiple of [`SlowLeaders::reference`].
+/// A leader is slow only if its average round time exceeds this multiple of [`SlowLeaders::reference`].
 const SLOW_FACTOR: u32 = 2;
-/// A slow leader's average round also exceeds the base timeout divided by this.
+/// A leader is slow only if its average round time also exceeds `base_timeout / SLOW_DIVISOR`.
 const SLOW_DIVISOR: u32 = 8;
 /// The timeout of a leader on probation, in percent of [`SlowLeaders::reference`].
 const LIMIT_PERCENT: u32 = 150;
-/// The timeout of a leader on probation is at least the base timeout divided by this.
+/// The timeout of a leader on probation is at least `base_timeout / LIMIT_DIVISOR`.
 const LIMIT_DIVISOR: u32 = 32;
 /// A new sample has weight 1 / `SMOOTHING` in a leader's moving average.
 const SMOOTHING: u32 = 8;

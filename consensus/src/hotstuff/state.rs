@@ -51,8 +51,8 @@ impl Proposed {
     }
 }
 
-/// A validator's promises and latest signed messages, with the certificates that justify them and its round. The state
-/// is written atomically as one record, so a restart finds either this state or the previous one.
+/// A validator's promises, its latest signed messages, and the certificates that justify those messages and the current
+/// round. The state is written atomically as one record, so a restart finds either this state or the previous one.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SafetyState {
     /// The limits on what the validator may sign next.

@@ -82,7 +82,7 @@ impl HotStuff {
         }
     }
 
-    /// Requests each block that is still missing from its next holder.
+    /// Retries the request for each missing block, with the next peer that should hold it.
     pub(super) fn retry_fetches(&mut self) {
         self.running.fetch = false;
         let goals = self.goals();
@@ -97,7 +97,8 @@ impl HotStuff {
 
     pub(super) fn on_fetch(&mut self, from: ValidatorIndex, fetch: Fetch) {
         let limit = (self.now, self.setup.base_timeout / 16);
-        // Blocks that are new to the requester bypass the rate limit: it may be the next leader, and delay everyone.
+        // Blocks not yet served to the requester bypass the rate limit: the requester may be the next leader, so
+        // throttling it could delay the whole group.
         let newest = self.tree.place(fetch.block).map_or(0, |place| place.height);
         let answer = self.sync.fetching.answer(&self.tree, from, fetch, limit, newest);
         let answer = answer.map(|answer| match answer {
@@ -168,7 +169,8 @@ impl HotStuff {
             state.last_timeout.clone().filter(|timeout| timeout.round == round).map(Message::Timeout);
         let vote = state.last_vote.clone().filter(|vote| vote.round == round).map(Message::Vote);
         let order_vote = state.last_order_vote.clone().filter(|vote| vote.round > self.decided.tag);
-        // Peers that have decided answer a repeated order vote. Without one (say, after a timeout), ask explicitly.
+        // Peers that have decided the block answer a repeated order vote with certificates. If this member has no order
+        // vote to repeat (say, after a timeout), it must ask for them explicitly.
         let must_ask = order_vote.is_none() && state.high_qc.round > self.decided.tag;
         let proposal = state.last_proposed.as_ref().filter(|last| last.round == round).and_then(|last| {
             let kept = self.tree.get(last.block)?;

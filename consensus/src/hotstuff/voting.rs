@@ -260,8 +260,8 @@ impl HotStuff {
     }
 
     /// Requests a QC whose votes may have been lost. An order vote implies that its author holds the round's QC, but a
-    /// single order vote has often just overtaken the votes. So this member waits for f + 1, which include an honest
-    /// member's, and asks only the last sender, which limits requests to one per round.
+    /// single order vote has often just overtaken the votes. This member therefore waits for f + 1 order votes, at
+    /// least one of them honest. It asks only the last sender, so it makes at most one request per round.
     fn ask_for_certificate(&mut self, from: ValidatorIndex, vote: &Vote) {
         let voters = self.order_votes.count(vote.round, vote.block);
         if vote.round >= self.state.round() && voters == self.setup.committee.max_faulty().saturating_add(1) {

@@ -474,8 +474,8 @@ impl<E: Engine> Cluster<E> {
         }
     }
 
-    /// A peer has truncated what this node's engine lacks: the host fetches sealed blocks, or only the seal where its
-    /// ledger has the block.
+    /// Simulates the host's catch-up after peers have truncated blocks that the engine needs. The host fetches sealed
+    /// blocks, or only the seals of blocks that are already in its ledger.
     fn catch_up_by_seals(&mut self, node: usize, height: Height) {
         let highest_stable = self.nodes.iter().map(|node| node.stable.height).max().unwrap();
         let header = self.chain.get(&height.min(highest_stable)).cloned();

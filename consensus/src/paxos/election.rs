@@ -85,7 +85,8 @@ impl Paxos {
         self.log.send(from, Message::Promise(Promise { ballot, above, accepted, has_more, chosen }));
     }
 
-    /// Whether the log is untruncated above the candidate's `height`. If not, tells it to fetch sealed blocks.
+    /// Whether this acceptor still holds all blocks that it accepted above `height`. If some are truncated, tells the
+    /// candidate to fetch sealed blocks.
     fn can_report(&mut self, candidate: ValidatorIndex, height: Height) -> bool {
         let root = self.log.acceptor.root();
         let can_report =

@@ -19,10 +19,10 @@
 //!
 //! - A value is a block that names its parent, so a chain has no holes to fill with no-ops. Recovery stops at the first
 //!   height at which no reported block extends the chain.
-//! - An acceptor drops blocks once they are sealed. It refuses a candidate that lacks them, which then fetches sealed
-//!   blocks.
-//! - Unlike in Raft, a member with an outdated log can lead, because it learns the missing blocks in phase one. A
-//!   recovered block is chosen under the new ballot, so a new leader needs no block of its own to commit it.
+//! - An acceptor drops blocks once they are sealed. It refuses a candidate that lacks the dropped blocks, and that
+//!   candidate then fetches sealed blocks.
+//! - Unlike in Raft, a member with an outdated log can lead, because it learns the missing blocks in phase one.
+//!   Recovered blocks are chosen directly under the new ballot, so the leader need not first add a block of its own.
 //!
 //! # Files
 //!

@@ -28,8 +28,8 @@ pub fn may_promise(promised: Ballot, ballot: Ballot) -> bool {
     ballot >= promised
 }
 
-/// Whether an acceptor whose log starts above `root` can report all it accepted above `known`. A shorter report would
-/// hide chosen blocks.
+/// Whether an acceptor can report every block that it accepted above height `known`, given that its log is truncated up
+/// to `root`. An incomplete report would hide chosen blocks.
 pub fn can_report(root: Height, known: Height) -> bool {
     root <= known
 }

@@ -1,4 +1,4 @@
-//! Prepared certificates, and proofs of finality by a quorum's commits or by a seal.
+//! Prepared certificates, and proofs of finality by a quorum's commit votes or by a seal.
 
 use super::Pbft;
 use super::faults::Verifier;
@@ -65,7 +65,7 @@ impl PreparedCertificate {
 pub enum Finality {
     /// The epoch's base block needs no proof. Invalid for any other block.
     Base,
-    /// A quorum committed the block in one view.
+    /// A quorum cast commit votes for the block in one view.
     Commits(View, QuorumSignatures),
     /// A quorum sealed the block's execution result (the low water mark of section 4.3).
     Seal(Seal),

@@ -1,4 +1,4 @@
-//! Vote collection: a height's leader collects its prepares and commits, and broadcasts the certificates.
+//! Vote collection: a height's leader collects the prepare and commit votes, and broadcasts the certificates.
 
 use super::certificate::{Finality, Kind, PreparedCertificate, point};
 use super::message::{Message, Prepare, Vote};

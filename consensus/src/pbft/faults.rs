@@ -13,7 +13,7 @@ pub enum PlantedFault {
     /// A new view re-proposes blocks only up to the certificate with the highest view and height, instead of choosing
     /// height by height.
     OneCertificateForAll,
-    /// A block is committed before its parent.
+    /// A member casts a commit vote for a block before doing so for the parent.
     CommitOutOfOrder,
     /// A prepare is sent without being persisted, so after a crash the validator prepares a different block.
     PrepareWithoutRecord,

@@ -135,8 +135,8 @@ pub struct Hello {
     pub decided: Height,
 }
 
-/// Maximum number of heights above the stable block at which a member votes (the window of section 4.3). It exceeds the
-/// number of heights that a leader has in flight plus the number of blocks that may be unsealed.
+/// Maximum number of heights above the stable block at which a member votes (the window of section 4.3). It is large
+/// enough to hold both a leader's blocks in flight and the decided blocks that are not yet sealed.
 pub const WINDOW: usize = 32;
 /// Maximum number of prepared certificates in a new view. A height needs several only if members report different
 /// blocks for it, prepared in different views.

@@ -31,28 +31,30 @@
 //! # View change
 //!
 //! If work is pending and no block becomes final in time, a member leaves the view and broadcasts a [`ViewChange`].
-//! This reports its last decided block, with proof, and the prepared certificate of each commit that it has sent above
-//! that block. A member also joins when f + 1 others ask for a higher view (section 4.5.2). The timeout backs off over
-//! consecutive failed views. Members also leave a view if the leader's turn takes too long, or is much slower than
-//! those of other leaders, in the spirit of Aardvark (Clement et al., NSDI 2009).
+//! This *report* contains the member's last decided block, with proof, and a prepared certificate for each later height
+//! at which it has cast a commit vote. A member also leaves when f + 1 others ask for a higher view (section 4.5.2).
+//! The timeout backs off over consecutive failed views. Members also leave a view if the leader's turn takes too long,
+//! or is much slower than those of other leaders, in the spirit of Aardvark (Clement et al., NSDI 2009).
 //!
-//! The leader of the height above the highest reported decision combines a quorum of reports into a [`NewView`]. From
-//! it, every member derives the blocks that may have become final. These are prepared and committed again before new
-//! blocks.
+//! The new view starts from the highest decided block in a quorum of reports. The leader of the next height combines
+//! those reports into a [`NewView`], from which every member derives the blocks that may have become final. These
+//! blocks go through the prepare and commit phases again, before any new block.
 //!
 //! # Safety rules
 //!
 //! The predicates in [`rules`] decide what may be signed and what a new view must propose again:
 //!
 //! - [`rules::may_prepare`]: prepare one block per height and view, and only on top of the block accepted below it.
-//! - [`rules::may_commit`]: commit a block prepared in this view, once its parent is committed in this view or decided.
+//! - [`rules::may_commit`]: cast a commit vote only for a block prepared in this view, and only if the parent is
+//!   decided or has this member's commit vote in this view.
 //! - [`rules::may_give_up`]: views only increase, and a member never votes in a view that it has left.
 //! - [`rules::may_take_part`]: vote in a view only after deciding the block that the view starts from.
-//! - [`rules::window_end`] and [`rules::may_report`]: every commit must fit in a report, which is never truncated.
+//! - [`rules::window_end`] and [`rules::may_report`]: all commit votes must fit in a report, which is never truncated.
 //! - [`rules::choose`]: from [`rules::start`] upwards, take at each height the block prepared in the highest view among
 //!   those that extend the previous choice. Stop at the first height that has none.
 //!
-//! Conflicting votes are reported as equivocation evidence, as is a view change that omits a commit ([`rules::hides`]).
+//! Conflicting votes are reported as equivocation evidence, as is a view change that omits one of its author's commit
+//! votes ([`rules::hides`]).
 //!
 //! # Persistence
 //!
@@ -61,7 +63,7 @@
 //! | Before | The member writes |
 //! |---|---|
 //! | a pre-prepare or prepare | [`Record::Block`] and [`Record::Prepare`] |
-//! | a commit | [`Record::Commit`], with the prepared certificate |
+//! | a commit vote | [`Record::Commit`], with the prepared certificate |
 //! | a view change | [`Record::ViewChange`] |
 //! | announcing a new view or voting in it | [`Record::NewView`] |
 //!
@@ -145,8 +147,8 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// A view-change or new-view record is rewritten once it is more than this many records older than the oldest block or
-/// vote record still needed, so that it does not hold back log truncation.
+/// An old view-change or new-view record holds back log truncation. It is therefore rewritten at the end of the log
+/// once it trails the oldest needed block or vote record by more than this many records.
 const REWRITE_AFTER: Seq = 512;
 
 /// A buffered proposal, kept until its height is decided or its view ends.

@@ -142,8 +142,8 @@ impl Pbft {
         }
     }
 
-    /// The highest height known to be final, even if the block has not arrived. This counts as progress: a member that
-    /// only lacks blocks should not leave a working view, because it could not vote until the others left too.
+    /// The highest height known to be final, even if the block has not arrived. A rise counts as progress, so that a
+    /// member that only lacks blocks stays in a working view. If it left, it could not vote until the others left too.
     pub(super) fn newest_final(&self) -> Height {
         self.target.as_ref().map_or(self.decided.height, |target| target.block.height)
     }

@@ -142,8 +142,8 @@ pub struct Signatory {
     pub signature: Signature,
 }
 
-/// Starts a view from a quorum's view changes. Every member derives the same blocks to re-propose from it, with
-/// [`rules::choose`]. Claims for the same block share one certificate, because its source does not matter.
+/// Starts a view from a quorum's view changes. Every member applies [`rules::choose`] to this message, and so derives
+/// the same blocks to re-propose. Claims for the same block share one certificate, whichever member supplied it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct NewView {
     /// The view.

@@ -1,4 +1,4 @@
-//! Detection of an equivocating leader when votes are collected, so that only the leader sees all prepares.
+//! Detection of an equivocating leader under vote collection, where only the leader itself sees all prepares.
 //!
 //! If a member decides a leader's block after receiving a different (*rival*) proposal from that leader for the same
 //! height, it forwards the leader's signed prepare for the rival to the other members.
@@ -11,7 +11,8 @@ use super::{Pbft, leader_of};
 use std::collections::BTreeMap;
 use witan_types::{Height, ValidatorIndex};
 
-/// The number of decided heights whose proposals are kept. A member that got a rival lags until its resend timer fires.
+/// The number of decided heights whose proposals are kept. A rival can be forwarded many heights late, because the
+/// member that received it lags until its resend timer fires.
 const KEPT_HEIGHTS: Height = 256;
 
 /// The leaders' prepares in a large group.
@@ -55,7 +56,8 @@ impl Pbft {
         }
     }
 
-    /// Reports evidence if a leader's prepare conflicts with its stored proposal, which is kept longer than the tally.
+    /// Reports evidence if a leader's prepare conflicts with that leader's stored proposal. Proposals are kept longer
+    /// than tallied votes.
     pub(super) fn check_proposal(&mut self, prepare: &Vote) {
         let leader = self.proposer(prepare);
         let conflicts = |known: &&Vote| known.view == prepare.view && known.block != prepare.block;

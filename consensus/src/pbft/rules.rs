@@ -4,8 +4,8 @@
 //! Sources: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), sections 4.2 (prepare, commit) and
 //! 4.4 (view changes). The paper agrees on each sequence number independently. Here blocks form a chain, with several
 //! heights in flight. Two ordering rules make that safe: a member prepares a block only after accepting its parent in
-//! the same view, and commits a block only after its parent. The ancestors of a decided block are therefore decided
-//! too, and a new view can choose its blocks height by height.
+//! the same view, and casts commit votes in chain order, parent first. The ancestors of a decided block are therefore
+//! decided too, and a new view can choose its blocks height by height.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
@@ -72,9 +72,9 @@ pub fn may_prepare(view: View, link: &Link, accepted_below: Point, before: Optio
     is_first && link.extends(accepted_below)
 }
 
-/// Whether a member may commit a block in `view`. The block must have been prepared in the same view, and its parent
-/// must be committed in this view or decided. Without that order, a block could be decided although a new view drops
-/// its parent.
+/// Whether a member may cast a commit vote for a block in `view`. The block must have been prepared in the same view,
+/// and its parent must be decided or have the member's commit vote in this view. Without that order, a block could be
+/// decided although a new view drops its parent.
 pub fn may_commit(view: View, prepared_view: View, is_committed_below: bool) -> bool {
     prepared_view == view && is_committed_below
 }
@@ -85,7 +85,8 @@ pub fn may_give_up(view: View, next: View) -> bool {
 }
 
 /// Whether a member whose decided height is `decided` may prepare and commit in a view that starts from height `start`.
-/// Blocks up to `start` are final and are not re-proposed. Voting at those heights could decide one a second time.
+/// Blocks up to `start` are final and are not re-proposed, so voting at such a height could decide a second block
+/// there.
 pub fn may_take_part(start: Height, decided: Height) -> bool {
     decided >= start
 }
@@ -96,8 +97,8 @@ pub fn window_end(stable: Height, window: usize) -> Height {
     stable.saturating_add(window as Height)
 }
 
-/// Whether a member's `commits` above a final block fit in one view-change report. A report must list every commit,
-/// because a new view could replace a decided block that was left out.
+/// Whether one view-change report has room for all of a member's commit votes above a final block; `commits` is their
+/// number. An omitted vote may have helped to decide a block, which a new view could then replace.
 pub fn may_report(commits: usize, window: usize) -> bool {
     commits <= window
 }
@@ -128,8 +129,8 @@ pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     Some((start, chosen))
 }
 
-/// Whether a member's report for view `next` hides a commit that it signed in the earlier `view`. An honest member
-/// never signs both: until that height is decided, it reports a block prepared there in `view` or a later view.
+/// Whether a member's report for view `next` omits the commit vote that the member cast in the earlier `view`. Until it
+/// has decided that vote's height, an honest member always reports a block prepared there in `view` or later.
 pub fn hides(report: &Report, next: View, view: View, committed: Point) -> bool {
     let reported = |prepared: &Prepared| prepared.link.height == committed.height && prepared.view >= view;
     view < next && report.decided.height < committed.height && !report.prepared.iter().any(reported)

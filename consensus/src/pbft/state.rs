@@ -17,7 +17,7 @@ pub enum Record {
     Block(Arc<Block>),
     /// This member's prepare. Supersedes any earlier prepare at the same height.
     Prepare(Prepare),
-    /// This member's commit with its prepared certificate. Supersedes any earlier commit at the same height.
+    /// This member's commit vote with its prepared certificate. Supersedes any earlier commit vote at the same height.
     Commit(Commit),
     /// This member's request for a view change. Supersedes the previous view-change record.
     ViewChange(Box<ViewChange>),
@@ -30,12 +30,12 @@ impl Wire for Record {
         Block::MAX_BYTES + MAX_PREPARED_BYTES + MAX_VIEW_CHANGE_BYTES + MAX_NEW_VIEW_BYTES;
 }
 
-/// A member's commit, with the prepared certificate that justifies it.
+/// A member's commit vote, with the prepared certificate that justifies it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Commit {
     /// The quorum's prepares.
     pub certificate: PreparedCertificate,
-    /// The commit.
+    /// The commit vote.
     pub vote: Vote,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct Recorded<T> {
 pub(super) struct Slot {
     /// The last prepare.
     pub(super) prepare: Option<Recorded<Prepare>>,
-    /// The last commit, which has this member's highest-view prepared certificate for the height.
+    /// The last commit vote, which has this member's highest-view prepared certificate for the height.
     pub(super) commit: Option<Recorded<Commit>>,
 }
 
@@ -61,7 +61,7 @@ impl Slot {
         self.prepare.as_ref().map(|prepare| (prepare.value.vote.view, prepare.value.vote.block.id))
     }
 
-    /// The view of the last commit.
+    /// The view of the last commit vote.
     pub(super) fn committed_in(&self) -> Option<View> {
         self.commit.as_ref().map(|commit| commit.value.vote.view)
     }

@@ -50,7 +50,7 @@ impl Pbft {
         }
     }
 
-    /// Requests each block that is still missing from its next holder.
+    /// Retries the request for each missing block, with the next peer that should hold it.
     pub(super) fn retry_fetches(&mut self) {
         self.running.fetch = false;
         let requests = self.fetching.ask_again(&self.tree, self.setup.me, &self.goals());
@@ -100,8 +100,8 @@ impl Pbft {
         self.out.send.push((to, Message::Hello(hello)));
     }
 
-    /// Sends `member` the new view and the final certificate, if they are above its `view` and `decided` height
-    /// respectively. Replies at most once per half base timeout.
+    /// Sends `member` the latest new-view message if that is above `view`, and the latest final certificate if that is
+    /// above height `decided`. Replies at most once per half base timeout.
     pub(super) fn send_catch_up(&mut self, member: ValidatorIndex, view: View, decided: Height) {
         let lacks_view = self.promises.new_view.as_ref().filter(|entered| entered.value.view > view);
         let lacks_final = decided < self.decided.height && self.last_final.finality != Finality::Base;

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{Height, ValidatorIndex};
 
-/// Maximum waiting time in any turn, in base timeouts. Local networks with a long block time produce four blocks per
-/// base timeout, so their turns need eight base timeouts.
+/// Maximum waiting time in any turn, in base timeouts. It leaves room for local networks with a long block time: at
+/// four blocks per base timeout, a turn of 32 heights takes eight base timeouts.
 const TURN_TIMEOUTS: u32 = 10;
 /// A leader is slow if its turns exceed both this percentage of [`Turns::reference`] and the base timeout.
 const SLOW_PERCENT: u32 = 150;

@@ -16,8 +16,8 @@ impl Pbft {
             return;
         }
         let Some((decided, prepared)) = self.report() else {
-            // The report is too long until this member catches up. Restart the new-view timer to retry later. The
-            // progress timer restarts with each decision.
+            // This member has too many undecided commit votes to fit in a report, and must catch up first. Restart the
+            // new-view timer to retry later. The progress timer already restarts with each decision.
             self.running.new_view = None;
             return;
         };
@@ -57,12 +57,12 @@ impl Pbft {
     }
 
     /// Joins a view change that f + 1 others request, since at least one of them is honest (section 4.5.2). The target
-    /// is the highest view that f + 1 requests reach.
+    /// is the highest view v such that f + 1 others request v or higher.
     ///
     /// While active in a view, this member ignores requests whose decided height is more than [`IN_FLIGHT`] below its
-    /// own. Their senders may merely lag in a working view, which Byzantine members could end by joining them. If f + 1
-    /// is reached only with such requests, the progress timer starts ([`Pbft::is_asked_to_leave`]), and ends the view
-    /// unless a block is decided.
+    /// own. Their senders may merely be lagging, and Byzantine members could add enough requests to reach f + 1 and end
+    /// a working view. If f + 1 is reached only by counting lagging senders, this member just starts its progress timer
+    /// ([`Pbft::is_asked_to_leave`]), and leaves the view unless a block is decided in time.
     ///
     /// When the leader's turn is nearly over, a single request is enough to move to the next view. Members reach the
     /// time limit at slightly different moments, and if a member is down, the first to leave may break the quorum.
@@ -182,7 +182,7 @@ impl Pbft {
         }
     }
 
-    /// Reports evidence if the author's view change hides this commit. No honest member signs both.
+    /// Reports evidence if the author's view change omits this commit vote. No honest member signs both.
     pub(super) fn check_commit(&mut self, from: ValidatorIndex, vote: &Vote) {
         let change = self
             .view_changes

@@ -92,7 +92,8 @@ impl Pbft {
             self.held.remove(&height);
             self.accepted.remove(&height);
         }
-        // Prefer the lowest view, or any member could displace this proposal by proposing in a future view it leads.
+        // Keep the proposal with the lowest view. Otherwise any member could displace the current proposal by proposing
+        // in a future view that it leads.
         if self.held.get(&height).is_none_or(|held| view < held.view) {
             self.adopt_buffered_blocks();
             self.held.insert(
@@ -180,7 +181,8 @@ impl Pbft {
         }
     }
 
-    /// Commits the blocks that a quorum has prepared, in order of height. Each prepared certificate is persisted first.
+    /// Casts commit votes, in height order, for the blocks that a quorum has prepared. Each prepared certificate is
+    /// persisted before the vote is sent.
     pub(super) fn commit_prepared(&mut self) {
         if !self.takes_part() {
             return;

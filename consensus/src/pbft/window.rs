@@ -1,8 +1,12 @@
 //! The voting window above the stable block, and the view-change report that covers it.
 //!
-//! A restart resets the decided height to the stable block, and a report has a bounded number of entries. Voting only
-//! inside the window guarantees that every commit fits into a report. A log can still hold more commits than that, if
-//! an earlier release wrote it or the ledger was restored to a lower height. A report is never truncated to fit.
+//! A member's view-change report must contain a final block, and a prepared certificate for every later height at which
+//! the member has cast a commit vote. A report has room for a limited number of certificates, so the member votes only
+//! within a window of that many heights. The window starts at the stable block, because a restart resets the decided
+//! height to that block.
+//!
+//! The log can still hold too many commit votes, if an earlier release wrote it or the ledger was restored to a lower
+//! height. The member then postpones its view change until the report fits, and never truncates the report.
 
 use super::certificate::{FinalCertificate, PreparedCertificate};
 use super::faults::SafetyRules;
@@ -53,7 +57,8 @@ impl Pbft {
         height <= self.window_end() || !self.rules.keeps_window()
     }
 
-    /// A final block and the prepared certificate of every commit above it. `None` if they do not fit in a report.
+    /// A final block, and the prepared certificates of this member's commit votes above that block. `None` if they do
+    /// not fit in a report.
     pub(super) fn report(&self) -> Option<(FinalCertificate, Vec<PreparedCertificate>)> {
         // Fall back to the starting block of the last view entered: it is final too, and its proof survives a restart.
         let start = self.promises.new_view.as_ref().map(|entered| &entered.value.decided);
@@ -66,7 +71,7 @@ impl Pbft {
         })
     }
 
-    /// For each height above `decided`, the certificate of the last commit.
+    /// For each height above `decided`, the prepared certificate of this member's last commit vote.
     fn committed_above(&self, decided: Height) -> Vec<PreparedCertificate> {
         if !self.rules.reports_prepared() {
             return Vec::new();
@@ -76,8 +81,8 @@ impl Pbft {
         commits.map(|commit| commit.value.certificate.clone()).collect()
     }
 
-    /// Whether the pending view change omits a commit, because an earlier release truncated the report. Such a view
-    /// change must not be sent or counted.
+    /// Whether the pending view change omits a commit vote, which happens if an earlier release truncated the report.
+    /// Such a view change must not be sent or counted.
     pub(super) fn is_report_truncated(&self) -> bool {
         let full = self.promises.open_view_change().filter(|request| request.prepared.len() >= self.window.0);
         let Some(last) = full.and_then(|request| request.prepared.last()) else { return false };
@@ -85,7 +90,7 @@ impl Pbft {
         self.rules.keeps_window() && above.any(|(_, slot)| slot.commit.is_some())
     }
 
-    /// Supersedes a truncated view change with a complete one for the next view, as soon as one fits.
+    /// Supersedes a truncated view change by requesting the next view, as soon as a complete report fits.
     pub(super) fn replace_truncated_report(&mut self) {
         if self.is_report_truncated() && self.report().is_some() {
             self.start_view_change(self.promises.view.saturating_add(1));

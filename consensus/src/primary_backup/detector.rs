@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use witan_types::ValidatorIndex;
 
-/// The number of heartbeats in a base timeout. A member is suspected once it has missed more.
+/// The number of heartbeats in a base timeout. A member is suspected once it has missed more than this many.
 pub(super) const BEATS: u32 = 4;
 /// The limit on missed heartbeats for a member not yet heard from in this view, which may still be starting.
 const FIRST_BEATS: u32 = 3 * BEATS;

@@ -1,7 +1,7 @@
 //! Primary-backup replication: a block is decided once every member of the current view has it on disk.
 //!
-//! `f + 1` members survive `f` crashes, and **no Byzantine fault**. That works without a majority because the root
-//! group, which has one, decides who has failed. [`rules`] names the sources.
+//! `f + 1` members survive `f` crashes, and **no Byzantine fault**. The group needs no surviving majority, because the
+//! root group, which does rely on a majority, decides who has failed. [`rules`] names the sources.
 //!
 //! # Views
 //!
@@ -11,7 +11,8 @@
 //! engine once it is sealed.
 //!
 //! The new primary promises a ballot of the new view, and proposes its log again. From then on it refuses the old
-//! primary, which can neither decide blocks nor serve strict reads, because both need all members of its view.
+//! primary. That stops the old primary from deciding blocks and serving strict reads, because both need every member of
+//! the old view.
 //!
 //! Views only shrink. The root group adds members by a new epoch.
 //!
@@ -245,7 +246,7 @@ impl PrimaryBackup {
         let Message::Replication(message) = message else { return self.log.heartbeat_to(from) };
         match self.log.on_message(from, message) {
             Heard::Leader { lacks_chosen: true } | Heard::Outdated => self.resign(),
-            // Only this primary creates ballots in its view, so a higher ballot means that it has lost records.
+            // Only this primary creates ballots in its view, so it must have lost the record of the higher ballot.
             Heard::Preempted(ballot) if ballot.view == self.view.number && self.log.leader().is_some() => {
                 self.resign()
             }

@@ -93,7 +93,8 @@ impl Raft {
         if !self.rules.matches(is_known) {
             return self.answer_conflict(from, prev.height);
         }
-        // Skip a duplicate acknowledgement of a commit notice, but only once, in case the original was lost.
+        // An append that only raises the commit height needs no reply if `prev` is already acknowledged. Never skip two
+        // replies in a row, in case that acknowledgement was lost.
         let is_notice = entries.is_empty() && commit > self.incoming.leader_commit;
         let is_answered = self.incoming.answered.take().is_some_and(|height| height >= prev.height);
         let last = entries.last().map_or(prev.height, |block| block.header.height);

@@ -116,7 +116,8 @@ impl Raft {
             false => progress.next.checked_sub(1),
         };
         let Some(prev) = below.and_then(|below| self.log.at(below)) else {
-            // The entry is truncated. Later probes start from the end, since sealed blocks may fill the gap.
+            // The `prev` entry is truncated. Later probes start from the end of the log, since the follower may fill
+            // the gap with sealed blocks.
             progress.is_replicating = false;
             progress.needs_truncated = true;
             progress.next = self.log.last().height.saturating_add(1);
@@ -172,9 +173,10 @@ impl Raft {
         true
     }
 
-    /// Sends an append in parallel with the leader's own disk write (thesis, section 10.2.1). This is safe because its
-    /// vote is durable, and it counts only its durable entries. Once [`IN_FLIGHT`] entries are unsynced, appends wait
-    /// for the fsync, so a leader with a stalled disk falls silent and is replaced.
+    /// Sends an append in parallel with the leader's own disk write (thesis, section 10.2.1). This is safe because the
+    /// leader's vote is durable, and its own copy of an entry counts towards a quorum only once durable. When
+    /// [`IN_FLIGHT`] entries are unsynced, appends wait for the fsync, so a leader with a stalled disk falls silent and
+    /// is replaced.
     fn send_append(&mut self, member: ValidatorIndex, append: Append) {
         let written = self.log.chain.durable_up_to(self.durable);
         let disk_keeps_up = self.log.last().height.saturating_sub(written) < IN_FLIGHT;
@@ -203,8 +205,8 @@ impl Raft {
                 }
             }
             AppendResult::Conflict(hint) => {
-                // A rejection of the entry before `next` hints at a lower height, or at another term at that height.
-                // Any other hint is a stale reply to an earlier probe.
+                // The current probe is for height `next - 1`. A follower that rejects it returns either a lower height,
+                // or that height with a conflicting term. Any other hint answers an earlier probe.
                 let asked = progress.next.saturating_sub(1);
                 let is_own = self.log.at(asked).is_some_and(|own| own.end() == hint);
                 if hint.height > asked || is_own {

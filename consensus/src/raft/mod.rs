@@ -35,8 +35,8 @@
 //!
 //! A new leader proposes a block at once, empty if necessary, which commits the entries left by earlier terms. A leader
 //! steps down if no majority responds for two base timeouts (check-quorum). Before a planned shutdown it sends
-//! [`Message::HandOver`] to the most up-to-date follower, which campaigns immediately and is exempt from the rule
-//! above.
+//! [`Message::HandOver`] to the most up-to-date follower, which campaigns immediately. Members may vote for that
+//! follower even if they have recently heard from the leader.
 //!
 //! # Safety rules
 //!

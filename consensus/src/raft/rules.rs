@@ -64,7 +64,8 @@ pub fn held_by_quorum(matched: &[Height], quorum: usize) -> Option<Height> {
 }
 
 /// Whether a leader may commit an entry by counting replicas: only if it is from the leader's own term. That commits
-/// all earlier entries too. An older term's entry can be overwritten even on a majority (section 5.4.2, figure 8).
+/// all earlier entries too. An older term's entry can be overwritten even if a majority stores it (section 5.4.2,
+/// figure 8).
 pub fn may_commit(entry_term: Term, term: Term) -> bool {
     entry_term == term
 }

@@ -219,7 +219,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         }
     }
 
-    /// Handles a new stable block. If the chain lacks that block, resets the chain to it and returns false.
+    /// Handles a new stable block. If the chain lacks that block, restarts the chain from that block and returns false.
     pub(super) fn on_stable(&mut self, header: &Header) -> bool {
         if header.height <= self.stable {
             return true;

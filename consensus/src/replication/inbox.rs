@@ -57,8 +57,8 @@ impl Inbox {
         }
     }
 
-    /// Returns the blocks that are ready to accept, which it removes, and the blocks to submit for validation. A block
-    /// that is chosen or already in the log needs no validation.
+    /// Removes and returns the blocks that are ready to accept. Also returns the blocks to submit for validation. A
+    /// block that is chosen or already in the log needs no validation.
     pub(super) fn take(
         &mut self,
         agreed: Point,

@@ -10,11 +10,12 @@
 //! leader     Chosen     the new chosen height, once a quorum has accepted it
 //! ```
 //!
-//! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's header has tag 0 and its ballot is stored beside
-//! it, so a later ballot proposes the same block again.
+//! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's ballot is stored outside the header, whose tag is
+//! always 0, so a later ballot can propose the block again without changing its id.
 //!
 //! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under
-//! the same ballot. Accepting a sibling drops the old block's descendants, which can no longer be chosen.
+//! the same ballot. Accepting a different block at an occupied height drops the old block and its descendants, which
+//! can no longer be chosen.
 //!
 //! | File | Contents |
 //! |---|---|
@@ -51,7 +52,8 @@ pub const IN_FLIGHT: Height = 4;
 /// The result of handling a message, for the engine's leader election or failure detection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Heard<B> {
-    /// The sender leads the promised ballot. `lacks_chosen` is true if the local log ends below its chosen height.
+    /// The sender leads the promised ballot. `lacks_chosen` is true if the local log ends below the sender's chosen
+    /// height.
     Leader {
         lacks_chosen: bool,
     },
@@ -110,7 +112,7 @@ where
         self.out.send.push((To::One(to), message.into()));
     }
 
-    /// Promises a ballot, if it is higher than the promised one, and then stops leading.
+    /// If `ballot` is higher than the promised ballot, promises it and stops leading.
     pub(crate) fn promise(&mut self, ballot: B) {
         if self.acceptor.promise(ballot) {
             self.inbox = Inbox::default();
@@ -216,8 +218,8 @@ where
         self.inbox.on_verdict(id, verdict);
     }
 
-    /// Notes a stable block. Returns false if the log lacked it: others have chosen it without this member, which
-    /// therefore stops leading.
+    /// Handles a new stable block. If the log lacks the block, others have chosen it without this member, so this
+    /// member stops leading and the result is false.
     pub(crate) fn on_stable(&mut self, header: &Header) -> bool {
         let is_held = self.acceptor.on_stable(header);
         if !is_held {

@@ -12,7 +12,8 @@ pub fn chosen(accepted: &[Height], quorum: usize) -> Option<Height> {
     crate::raft::rules::held_by_quorum(accepted, quorum)
 }
 
-/// Raises each ballot, given in height order, to the highest one after it: accepting a block accepts its ancestors too.
+/// Sets `ballots[i]` to the maximum of `ballots[i..]`, because accepting a block also accepts its ancestors under the
+/// same ballot. `ballots` is in height order.
 pub fn inherit_ballots<B: Ord + Copy>(ballots: &mut [B]) {
     let mut highest = None;
     for ballot in ballots.iter_mut().rev() {
