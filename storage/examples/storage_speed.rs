@@ -37,7 +37,7 @@ const LOAD_TRANSACTIONS: u32 = 500;
 const LOAD_KEYS: u64 = 100_000;
 const LOAD_VALUE_BYTES: usize = 85;
 const LOAD_SIGNERS: u32 = 100;
-/// The number of shard blocks per empty block of the root group, whose keys sort before all others.
+/// The root group, whose keys sort before all others, commits one empty block every `ROOT_EVERY` shard blocks.
 const ROOT_EVERY: Height = 10;
 /// The number of blocks generated at a time. Generation is not measured.
 const LOAD_BLOCKS_AT_ONCE: Height = 20;

@@ -87,7 +87,8 @@ impl LedgerDb {
         )
     }
 
-    /// The same database, whose reads report a failure to `on_failure`. A tool uses it to continue after damage.
+    /// Returns a handle to the same database that reports failed reads to `on_failure`, so that a tool can continue
+    /// past damaged data.
     #[must_use]
     pub fn reporting_to(&self, on_failure: FailureHandler) -> LedgerDb {
         LedgerDb { on_failure, ..self.clone() }

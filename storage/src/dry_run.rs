@@ -1,4 +1,4 @@
-//! The checks that opening a data directory makes, without locking or changing it.
+//! Runs the startup checks on a data directory without locking or changing the directory.
 
 use crate::database::{self, LedgerDb};
 use crate::error::StorageError;

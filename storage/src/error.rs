@@ -77,7 +77,8 @@ pub enum StorageError {
     OutOfOrder {
         /// The group.
         group: GroupId,
-        /// The next height for a block, the highest valid height for a seal, or the lowest for a rewind.
+        /// For a block, the height after the tip. For a seal, the highest valid height. For a rewind, the lowest valid
+        /// height.
         expected: Height,
         /// The height given.
         got: Height,

@@ -34,13 +34,14 @@ pub(crate) const FAMILIES: [Family; 11] = [
     (HEADERS, Shape::Small),
 ];
 
-/// Newest entry of each key or a reference to it, and the undo records of recent blocks' reserved keys.
+/// The current state: each key's newest entry, or a reference to that entry in [`CHANGES`]. Also holds the undo records
+/// for recent blocks' changes to reserved keys.
 pub(crate) const STATE: &str = "state";
 /// Each block's changes, keyed by height. An item is a key with its new entry, its deletion or a list delta. Reserved
 /// keys are omitted, because their history is never queried.
 pub(crate) const CHANGES: &str = "changes";
-/// The history index: maps a key and an inverted height to an item of that block's changes. Below the floor, only a
-/// live key's latest version remains, with its entry stored inline.
+/// The history index: maps a key and an inverted height to an item of that block's changes. Of a key's versions below
+/// the pruning floor, only the newest remains (unless it is a deletion), with its entry stored in the index itself.
 pub(crate) const HISTORY: &str = "history";
 /// Compressed blocks by height, without the values that are in [`CHANGES`]. Formats below 11 omit only large values.
 pub(crate) const BLOCKS: &str = "blocks";

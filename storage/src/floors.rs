@@ -1,7 +1,7 @@
 //! Compaction filters that drop index entries of pruned blocks.
 //!
-//! The transaction and account indexes are not ordered by height, so deleting their entries would cost a write for
-//! each. Readers ignore entries below the floor instead, and compaction drops them.
+//! The transaction and account indexes are not ordered by height, so pruning them directly would cost one delete per
+//! entry. Instead, readers ignore entries below the floor (the lowest unpruned height), and compaction drops them.
 
 use crate::families::{ACCOUNTS, TRANSACTIONS};
 use crate::keys;

@@ -31,20 +31,20 @@ pub(crate) const LEDGER: Formats = Formats {
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
 pub(crate) const PRUNED_LEDGER: u32 = 4;
-/// The format of a ledger that started from a snapshot, or whose receipts refer to the values that they read.
+/// The format of a ledger that started from a snapshot, or whose receipts store read values by reference.
 pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
 /// The format of a ledger with blocks or records of protocol version 2.
 pub(crate) const EPOCH_LEDGER: u32 = 6;
 /// The format of a ledger with blocks or records of slot moves.
 pub(crate) const MOVE_LEDGER: u32 = 7;
-/// The format of a ledger with actions or records that name Paxos, primary-backup or its views.
+/// The format of a ledger with actions or records that mention Paxos, primary-backup or primary-backup views.
 pub(crate) const FAILOVER_LEDGER: u32 = 8;
-/// The format of a ledger with a group that runs protocol version 5, or has its write permissions.
+/// The format of a ledger with a group that runs protocol version 5, or that stores that version's write permissions.
 pub(crate) const LEASE_LEDGER: u32 = 9;
-/// The format of a ledger whose blocks or state refer to large values among the changes.
+/// The format of a ledger whose blocks or state store large values as references into the `changes` column family.
 pub(crate) const SHARED_LEDGER: u32 = 10;
-/// The format of a ledger with a group that runs protocol version 6, or with gaps in its index of signers. Its new
-/// blocks are compact.
+/// The format of a ledger with a group that runs protocol version 6, or with blocks that are not indexed by signer.
+/// From this format on, new blocks are stored in compact form (`ledger/compact_block.rs`).
 pub(crate) const GENERATION_LEDGER: u32 = 11;
 /// The format of a ledger with a group that runs protocol version 7, or with one of that version's actions.
 pub(crate) const REPAIR_LEDGER: u32 = 12;
@@ -80,8 +80,8 @@ pub(crate) struct Pass {
 
 /// Adds the writes for one key and its value to the batch, which is committed exactly once.
 ///
-/// Reads of the instance do not see the pending batch. A key written ahead of the scan in the scanned family may be
-/// visited too.
+/// Reads of the instance do not see the pending batch. If a rewrite adds a key ahead of the cursor in the family being
+/// scanned, the scan may visit that key too.
 pub(crate) type Rewrite = fn(&Instance, &[u8], &[u8], &mut WriteBatch) -> Result<(), StorageError>;
 
 impl Formats {

@@ -34,8 +34,8 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Refuses an instance in `dir` that this version can neither read nor migrate, without writing. [`Instance::open`]
-    /// would flush the write-ahead log and create missing column families before it sees the format.
+    /// Fails if this version can neither read nor migrate the instance in `dir`. This check is read-only, whereas
+    /// [`Instance::open`] flushes the write-ahead log and creates missing column families before it sees the format.
     pub(crate) fn inspect(
         dir: &Path,
         role: Role,
@@ -150,8 +150,8 @@ impl Instance {
         Ok(Some(u32::from_be_bytes(bytes.as_ref().try_into().map_err(|_| self.malformed("format"))?)))
     }
 
-    /// Adds a write to `batch` that raises the stored format to `format`, if it is lower. Until the batch is written,
-    /// the caller must hold a lock that excludes other format changes.
+    /// If the stored format is below `format`, adds a write to `batch` that raises it. Until the batch is written, the
+    /// caller must hold a lock that excludes other format changes.
     pub(crate) fn require_format(&self, batch: &mut WriteBatch, format: u32) -> Result<(), StorageError> {
         if self.format()? < Some(format) {
             batch.put(FORMAT_KEY, format.to_be_bytes());
@@ -185,8 +185,8 @@ impl Instance {
         &self.merge_limits
     }
 
-    /// Changes a family's options. After an error they may be in force all the same: RocksDB applies them before it
-    /// writes its options file, which fails on a full disk.
+    /// Changes a family's options. They may take effect even if this returns an error: RocksDB first applies them and
+    /// then writes its options file, and that write fails on a full disk.
     pub(crate) fn set_options(&self, family: &str, options: &[(&str, &str)]) -> Result<(), StorageError> {
         self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
     }
@@ -323,7 +323,7 @@ fn refuse_data_without_current(dir: &Path, role: Role) -> Result<(), StorageErro
     Ok(())
 }
 
-/// Attributes corruption in an unnamed file to the write-ahead logs, because RocksDB does name damaged table files.
+/// If a corruption error names no file, attributes it to the write-ahead logs: RocksDB would have named a table file.
 fn name_damaged_log(error: StorageError, dir: &Path) -> StorageError {
     let StorageError::Corrupt { path, reason, next_step } = error else { return error };
     if path != dir {

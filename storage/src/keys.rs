@@ -93,7 +93,8 @@ pub(crate) fn group_range(group: GroupId) -> (Vec<u8>, Vec<u8>) {
     (group_start(group), group_start(GroupId(group.0.saturating_add(1))))
 }
 
-/// The key of a block's undo record. It is among the state's keys, under a group ID that no group can have.
+/// The key of a block's undo record. Undo records share the `state` column family, under the unused group ID
+/// `u32::MAX`.
 pub(crate) fn undo(group: GroupId, height: Height) -> Vec<u8> {
     join(GroupId(u32::MAX), &[&at_height(group, height)])
 }
@@ -161,7 +162,7 @@ pub(crate) fn record(group: GroupId, epoch: Epoch, seq: u64) -> Vec<u8> {
     join(group, &[&epoch.0.to_be_bytes(), &seq.to_be_bytes()])
 }
 
-/// The consensus log's key for an epoch's stable height: the ledger height that covers its truncated records.
+/// The consensus log's key for an epoch's stable height: the ledger height that made the truncated records obsolete.
 pub(crate) fn stable(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"stable".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }

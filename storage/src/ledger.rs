@@ -49,22 +49,23 @@ use witan_types::action::{
 };
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
-/// Prefix of the height of a group's newest block, in the default family.
+/// Metadata key prefix: the height of a group's newest block. All metadata is in the default column family.
 const TIP: &[u8] = b"tip";
-/// Prefix of the height of a group's newest sealed block, in the default family.
+/// Metadata key prefix: the height of a group's newest sealed block.
 const SEALED_TIP: &[u8] = b"sealed";
 
-/// Prefix of a group's floor (its lowest unpruned height), in the default family. Absent until the group is pruned.
+/// Metadata key prefix: a group's floor (its lowest unpruned height). Absent until the group is pruned or installed
+/// from a snapshot.
 const FLOOR: &[u8] = b"floor";
-/// Prefix of the heights below a group's floor whose headers and seals are kept, in the default family.
+/// Metadata key prefix: the pruned heights whose headers and seals are kept.
 const PINNED: &[u8] = b"pinned";
-/// Prefix of the height of the snapshot that a group's ledger started from, in the default family.
+/// Metadata key prefix: the height of the snapshot that a group's ledger started from.
 const BASE: &[u8] = b"base";
-/// Prefix of the oldest height of an installed snapshot's receipts, in the default family. Absent once they are pruned.
+/// Metadata key prefix: the height of the oldest receipts installed from a snapshot. Absent once they are pruned.
 const OLDEST_RECEIPTS: &[u8] = b"receipts";
-/// Prefix of the newest height whose transactions are not indexed by their signers, in the default family.
+/// Metadata key prefix: the newest height whose transactions are not indexed by signer.
 const UNINDEXED: &[u8] = b"unindexed";
-/// Prefix of the flag that a group's snapshot install is incomplete, in the default family.
+/// Metadata key prefix: a flag that is set while a group's snapshot install is incomplete.
 const INSTALLING: &[u8] = b"installing";
 
 /// The approximate size of a block without transactions or envelopes.
@@ -297,7 +298,7 @@ fn uses_leases(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
         || block.payload.transactions().any(|tx| tx.transaction.protocol() >= LEASES_PROTOCOL)
 }
 
-/// Whether a release without `protocol`, which is version 6 or later, would misread a block.
+/// Whether a release that predates protocol version `protocol` (6 or later) would misread a block.
 fn uses_protocol(BlockCommit { block, changes, .. }: &BlockCommit, protocol: u32) -> bool {
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
@@ -310,8 +311,9 @@ fn is_of_protocol(key: &Key, entry: &Entry, protocol: u32) -> bool {
     Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(protocol)
 }
 
-/// Whether an entry shows that protocol version 5 is in use, so that its ops can appear in blocks, receipts and
-/// messages. A shard created at that version has no such record, but the root group in the same database does.
+/// Whether an entry shows that protocol version 5 is in use, in which case that version's ops can appear in blocks,
+/// receipts and messages. A shard created at version 5 has no such entry, but the root group does, and both share one
+/// database and format number.
 fn is_of_leases(key: &Key, entry: &Entry) -> bool {
     match Record::of(key) {
         Some(Record::OwnEpoch) => protocol_of(entry) >= Some(LEASES_PROTOCOL),
@@ -319,7 +321,7 @@ fn is_of_leases(key: &Key, entry: &Entry) -> bool {
     }
 }
 
-/// Whether an entry is the record of an epoch under an engine of protocol version 4.
+/// Whether an entry is the record of an epoch whose consensus engine requires protocol version 4 or later.
 fn is_of_failover(key: &Key, entry: &Entry) -> bool {
     matches!(Record::of(key), Some(Record::Epoch(..)))
         && epoch_of(entry).is_some_and(|record| record.engine.protocol() >= FAILOVER_PROTOCOL)

@@ -27,8 +27,9 @@
 //! # Failure handling
 //!
 //! - A torn last write in the consensus log is dropped. Damage before it is an error (`torn.rs`).
-//! - A [`marker`] file beside the validator's key records that the key has signed in an epoch, which exposes a lost or
-//!   shortened consensus log. [`Storage::require_original`] rejects a log that was copied or restored from a backup.
+//! - A [`marker`] file beside the validator's key records that the key has signed in an epoch, so that a lost or
+//!   shortened consensus log is detected. [`Storage::require_original`] rejects a log that was copied or restored from
+//!   a backup.
 //! - A disk failure causes a clean exit. Every [`StorageError`] names the path, the failure and the next step. Reads
 //!   through [`witan_ledger::Store`] cannot return an error, so they call [`Options::on_failure`], which by default
 //!   exits with [`EXIT_DISK_FAILED`].

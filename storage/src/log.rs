@@ -19,7 +19,7 @@ pub(crate) const FAMILIES: [Family; 4] =
 const RECORDS: &str = "records";
 /// The column family of the transaction batches that this node holds, keyed by group, epoch and batch number.
 const BATCHES: &str = "batches";
-/// Extra capacity in a write batch for length prefixes and deletions, which avoids copying its values to grow it.
+/// Extra capacity in a write batch for length prefixes and deletions, so that the batch need not reallocate.
 const SPARE_BYTES: usize = 2_048;
 /// The size of a record's key: group, epoch and sequence number.
 const RECORD_KEY_BYTES: usize = 20;
@@ -189,8 +189,8 @@ impl ConsensusLog {
         Ok(found)
     }
 
-    /// The ledger height that covers an epoch's truncated records, or 0 if none were truncated. A shorter ledger has
-    /// lost blocks that the log cannot replay.
+    /// The ledger height that made an epoch's truncated records obsolete, or 0 if none were truncated. A ledger that
+    /// ends below this height has lost blocks that the log cannot replay.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt.

@@ -1,8 +1,9 @@
 //! The signing markers: small files beside a validator's key that say "this key has signed in this epoch".
 //!
-//! A marker is durable before the first signature of its epoch. A validator that finds a marker but no consensus
-//! records has lost them. It must not vote again in that epoch, because it could contradict its earlier votes. The
-//! marker also stores a sequence number that the log has reached, which exposes a log that has lost its tail.
+//! A marker is durable before the first signature of its epoch. So if a marker exists but the consensus log has no
+//! records of that epoch, the records were lost. The validator must not vote again in that epoch, because it could
+//! contradict its earlier votes. The marker also stores a sequence number that the log has reached, so that a lost tail
+//! of the log is detected too.
 
 use crate::error::StorageError;
 use std::fs::{self, File, OpenOptions};
@@ -39,7 +40,8 @@ pub fn mark(home: &Path, group: GroupId, epoch: Epoch) -> Result<(), StorageErro
     mark_recorded(home, group, epoch, recorded(home, group, epoch)?.unwrap_or(0))
 }
 
-/// The sequence number that the epoch's consensus log must reach; 0 if the marker names none, `None` without a marker.
+/// The sequence number stored in the epoch's marker. A consensus log that ends earlier has lost records. Returns 0 if
+/// the marker has no number, and `None` if there is no marker.
 ///
 /// # Errors
 /// If the disk cannot be read.
@@ -94,7 +96,8 @@ pub fn foundings(home: &Path, group: GroupId) -> Result<Vec<Hash>, StorageError>
 /// group ID can be reused after a recovery.
 ///
 /// # Errors
-/// If the disk fails while the marker names only other shards. Then nothing may be signed.
+/// If the disk cannot be read, or the write fails while other hashes are already stored. The marker then may not cover
+/// this shard, so nothing may be signed.
 pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), StorageError> {
     let known = foundings(home, group)?;
     if known.contains(&founding) {
@@ -104,12 +107,14 @@ pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), 
     let lines: Vec<String> = known.iter().chain([&founding]).map(|hash| format!("{hash}\n")).collect();
     match fs::create_dir_all(&folder).and_then(|()| write_durably(&folder, &path, |_| lines.concat())) {
         Err(error) if !known.is_empty() => Err(StorageError::from_io(&error, &path)),
-        // The directory may be read-only, and a marker without the file applies to any shard.
+        // If no hash was stored before, a failed write (as in a read-only directory) is harmless: a marker without
+        // hashes applies to any shard.
         _ => Ok(()),
     }
 }
 
-/// The highest-epoch line. The leading newline separates it from a marker that is shorter than usual.
+/// The highest-epoch line. It is written at a fixed offset, so it needs a leading newline to start a line of its own if
+/// the marker's text is shorter than usual.
 fn highest_text(highest: Epoch) -> String {
     format!("\n{HIGHEST}{:<20}\n", highest.0)
 }
@@ -140,7 +145,7 @@ fn text(group: GroupId, epoch: Epoch, seq: u64) -> String {
     format!("group {group} epoch {epoch}\n{RECORDED}{seq:<20}\n")
 }
 
-/// Like [`mark`], with the sequence number that the consensus log must reach.
+/// Like [`mark`], but also stores `seq`, the sequence number that [`recorded`] returns.
 ///
 /// # Errors
 /// If the disk fails.

@@ -40,8 +40,8 @@ const MAX_RANGE_TOMBSTONES: u32 = 512;
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
 /// The total size of the consensus log's write-ahead log files that forces a flush.
 const MAX_WAL_BYTES: u64 = 64 * 1024 * 1024;
-/// The ledger's write-ahead log limit. Small families never fill a buffer, so the log stays near this size, and startup
-/// replays all of it.
+/// The total size of the ledger's write-ahead log files that forces a flush. Low-volume families never fill a write
+/// buffer, so their unflushed writes keep the log near this size. Startup replays the whole log.
 const MAX_LEDGER_WAL_BYTES: u64 = 24 * 1024 * 1024;
 /// The maximum number of open table files per instance.
 const OPEN_TABLES: u16 = 256;
@@ -61,7 +61,7 @@ const SEQUENCE_MERGE_TRIGGER: i32 = 8;
 const RANDOM_MERGE_TRIGGER: i32 = 16;
 /// The minimum number of runs in a compaction of a random-order family.
 const MIN_MERGE_WIDTH: i32 = 4;
-/// An older run joins a compaction if it is at most this many percent larger than the selected runs together.
+/// An older run joins a compaction if `run size <= total size of the selected runs * (1 + SIZE_RATIO_PERCENT / 100)`.
 const SIZE_RATIO_PERCENT: i32 = 50;
 /// Writes are throttled at a compaction backlog of this many files, which is a minute of full load.
 pub(crate) const SLOW_AT_FILES: i32 = 64;
@@ -327,7 +327,7 @@ fn with_insert_hints() -> rocksdb::Options {
     with_option("memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4")
 }
 
-/// Default options plus one that the library accepts only as text.
+/// The default options with `option` applied, for settings that the `rocksdb` crate accepts only as a string.
 fn with_option(option: &str) -> rocksdb::Options {
     rocksdb::Options::default().get_options_from_string(option).expect("RocksDB supports the option")
 }

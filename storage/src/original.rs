@@ -1,6 +1,7 @@
-//! Detection of copied folders. A validator that resumed from an old copy of its consensus log could contradict its
-//! later votes. Each start therefore writes a file that contains its own creation time. The two times differ in a copy
-//! of the file, and also after the file is overwritten with the contents from an earlier start.
+//! Detection of copied folders. A validator that resumed from an old copy of its consensus log could contradict the
+//! votes that it cast after the copy was made. Each start therefore creates a new file and writes the file's creation
+//! time into it. The written time no longer matches the file system's creation time if the file is copied, or is
+//! overwritten with the contents from an earlier start.
 
 use crate::error::StorageError;
 use crate::marker::write_durably;

@@ -171,7 +171,7 @@ impl PageFile {
         self.shared.file()?.sync_data().map_err(|error| self.shared.error(&error))
     }
 
-    /// Atomically replaces the durable checkpoint with one whose pages are synced.
+    /// Atomically makes `checkpoint` the durable checkpoint. Its pages must already be synced.
     pub(crate) fn commit(&self, checkpoint: TreeCheckpoint) -> Result<(), StorageError> {
         let mut saved = lock(&self.saved);
         self.for_each_extent(&checkpoint, Extents::retain);
@@ -229,7 +229,7 @@ impl PageFile {
 
 impl Drop for PageFile {
     fn drop(&mut self) {
-        // A write must not outlive the lock on the directory.
+        // Stop the background thread, so that it cannot write after the directory is unlocked.
         self.suspend();
     }
 }

@@ -10,7 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use witan_types::ChainId;
 
-/// An empty ledger database that replaces the current one when it is committed, and is deleted otherwise.
+/// A new, initially empty ledger database. Committing it replaces the current database; dropping it uncommitted deletes
+/// it.
 #[derive(Debug)]
 pub struct StagedLedger {
     db: LedgerDb,

@@ -61,7 +61,7 @@ pub enum FileError {
     /// The tag is that of a later format.
     #[error("its format is newer than this version reads")]
     Newer,
-    /// The file ends at this offset, inside a frame or before the last one.
+    /// The file ends at this offset, either in the middle of a frame or with frames still missing.
     #[error("it is truncated: it ends after {0} bytes, before the snapshot is complete")]
     Truncated(u64),
     /// The frame at this offset has a wrong length, checksum or encoding.
@@ -117,7 +117,8 @@ impl SnapshotReader {
             _ => return Err(FileError::NotASnapshot),
         }
         let manifest: Manifest = reader.frame()?;
-        // Cap the frame size by the file size, so that a damaged length beyond it does not load the whole file.
+        // Cap the frame size by the file size, so that a damaged, oversized length field is rejected without reading
+        // the whole file into memory.
         let available = reader.length.and_then(|length| usize::try_from(length).ok()).unwrap_or(usize::MAX);
         reader.max_bytes = manifest.max_head_bytes().min(available.max(Part::MAX_BYTES));
         Ok((reader, manifest))

@@ -18,7 +18,7 @@ use std::fs;
 
 /// The space that a compaction leaves free, to allow for estimation errors.
 const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
-/// The timeout of a wait for background jobs, because a busy ledger is never without them.
+/// The maximum wait for background jobs to finish. A busy ledger always has some running.
 const DELETION_WAIT_MICROS: u64 = 5_000_000;
 
 /// Measures the bytes that a compaction may write now.

@@ -26,7 +26,7 @@ pub(crate) fn recover(folder: &Path) -> Result<(), StorageError> {
     recovered.map(drop).map_err(|error| StorageError::from_io(&error, folder))
 }
 
-/// Returns whether [`recover`] has files to move.
+/// Returns whether a restore is committed but the switch to the new database is unfinished. [`recover`] finishes it.
 pub(crate) fn is_switching(folder: &Path) -> bool {
     [COMMITTED, INCOMING].iter().any(|name| folder.join(name).exists())
 }

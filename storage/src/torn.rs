@@ -1,9 +1,9 @@
 //! Distinguishes a torn last write from damage in the consensus log's write-ahead log.
 //!
 //! Each write is synced before the next begins, so a crash can tear only the last record, on which no sent message
-//! depends. A torn record is truncated, or has unwritten sectors that read as zeros. RocksDB misjudges both cases: it
-//! refuses a record with unwritten sectors, and it treats a damaged length or a zeroed header as the end of the log,
-//! silently dropping the synced records after it.
+//! depends. A torn record is cut short, or has unwritten sectors that read as zeros. RocksDB errs in both directions.
+//! It refuses a torn record with unwritten sectors as damage. It also mistakes real damage (a wrong length or a zeroed
+//! header) for the end of the log, and silently drops the synced records that follow.
 
 mod scan;
 
@@ -43,7 +43,7 @@ pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> 
     Ok(())
 }
 
-/// Returns whether [`TornEnd::cut`] would cut a record.
+/// Returns whether the newest write-ahead log in `dir` ends in a torn record.
 pub(crate) fn has_torn_end(dir: &Path) -> Result<bool, StorageError> {
     let Some(log) = logs(dir)?.pop() else { return Ok(false) };
     let bytes = fs::read(&log).map_err(|error| StorageError::from_io(&error, &log))?;

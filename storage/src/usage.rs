@@ -29,7 +29,7 @@ const SAMPLES: u64 = 512;
 /// The bytes of the files in the ledger's folder.
 #[derive(Clone, Debug, Default)]
 pub struct Usage {
-    /// Each kind of data with its bytes by group. The sum for a kind is exact, and its split is an estimate.
+    /// Each kind of data with its bytes by group. A kind's total is exact, but the split among groups is an estimate.
     pub kinds: Vec<(&'static str, BTreeMap<GroupId, u64>)>,
     /// The ledgers that a restore or a state sync replaced.
     pub replaced: u64,
@@ -95,7 +95,7 @@ impl LedgerDb {
         size("rocksdb.total-sst-files-size").saturating_add(size("rocksdb.total-blob-file-size"))
     }
 
-    /// Estimates a group's bytes in the history's blob files from its first entries.
+    /// Estimates a group's bytes in the history index's blob files by sampling the group's first index entries.
     fn history_blob_weight(&self, group: GroupId) -> Result<u128, StorageError> {
         let ((start, end), tables) = (keys::group_range(group), self.weight(HISTORY, group)?);
         let (mut in_blobs, mut inline, mut iterator) = (1, 1, self.instance.iterate(HISTORY, Some(end)));

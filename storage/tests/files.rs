@@ -30,7 +30,8 @@ fn a_large_compressible_value_is_only_written_compressed() {
     assert_eq!(ledger.entry_at(&key, 0), held);
 }
 
-/// The release build's RocksDB has no compression library. A development build's may, and would compress by default.
+/// Release builds link RocksDB without a compression library. A development build may include one, and RocksDB would
+/// then compress by default.
 #[test]
 fn rocksdb_compresses_nothing() {
     let dir = tempfile::tempdir().unwrap();

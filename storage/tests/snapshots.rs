@@ -165,7 +165,7 @@ pub(crate) fn assert_matches(store: &LedgerStore, model: &MemoryStore) {
     }
 }
 
-/// A store that fails if opening reads all its entries.
+/// A store that fails the test if opening the ledger scans the whole state.
 #[derive(Debug)]
 struct NoScan(LedgerStore);
 

@@ -1,7 +1,8 @@
 //! Keeps background compactions within the free disk space.
 //!
-//! Universal compaction may rewrite a whole column family at once, which fills a disk long before the data does. While
-//! a family exceeds the available space, its large sorted runs are therefore frozen, and only the newest are merged.
+//! Universal compaction may rewrite a whole column family at once, so its output can fill a disk that still has room
+//! for new data. While a family is larger than the available space, its large sorted runs are therefore *frozen*
+//! (excluded from compaction), and a *limited merge* compacts only the newest runs.
 
 use crate::error::StorageError;
 use crate::families::{Family, Shape};
@@ -13,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// The number of runs in a limited merge.
 const WIDTH: usize = 8;
-/// A run is frozen if it exceeds the available space divided by this number, so that three concurrent merges fit.
+/// A run larger than `available space / ROOM_SHARE` is frozen, so that three concurrent merges fit on the disk.
 const ROOM_SHARE: u64 = 4 * WIDTH as u64;
 /// A run is also frozen above this size, because every limited merge rewrites the previous one's output.
 const MAX_RUN_BYTES: u64 = 256 * 1024 * 1024;
@@ -47,7 +48,7 @@ impl Limit {
     }
 
     fn options(self, shape: Shape, usual: options::Merging) -> [(&'static str, String); 5] {
-        // An unlimited size ratio makes RocksDB merge the newest runs as soon as `WIDTH` of them are not frozen.
+        // With an unlimited size ratio, RocksDB merges the newest runs as soon as there are `WIDTH` unfrozen runs.
         let (trigger, ratio, widths, amplification) = match self.frozen {
             Some(frozen) => (frozen + WIDTH, i32::MAX, (WIDTH, WIDTH), UNREACHED_PERCENT),
             None => (usual.trigger, usual.size_ratio, (usual.min_width, u32::MAX as usize), 200),

@@ -27,7 +27,8 @@ impl Wire for Change {
 }
 
 impl LedgerStore {
-    /// Adds a block's changes, state writes and history entries to the batch. Returns whether any value is shared.
+    /// Adds a block's changes, state writes and history entries to the batch. Returns whether any value is large enough
+    /// to be stored by reference (see `shared_values.rs`).
     pub(super) fn put_changes(
         &self,
         batch: &mut WriteBatch,
@@ -198,7 +199,8 @@ impl LedgerSnapshot<'_> {
 
     fn read_update(&self, version: &[u8], location: &[u8]) -> Result<(Key, Height, KeyUpdate), StorageError> {
         let (key, height) = self.store.decode_history(version)?;
-        // The index value is a location or an inline entry. An entry includes its version, so it is always longer.
+        // The index value is a location or an inline entry. Length tells them apart: an entry includes its version, so
+        // it is always longer than a location.
         let Some(location) = ItemLocation::decode(location) else {
             return Ok((key, height, KeyUpdate::Full(self.store.decode("entry", location)?)));
         };
@@ -253,7 +255,7 @@ impl LedgerSnapshot<'_> {
     ) -> Result<Option<Key>, StorageError> {
         let group = self.store.group;
         let mut iterator = self.iterate_back(HISTORY, keys::scan_start(group, range.start_bound()));
-        // A bound lies between two keys' versions, and is never stored itself.
+        // `seek_for_prev` is inclusive, but the exclusive bound is safe to pass: it never equals a stored key.
         match keys::scan_end(group, range.end_bound()) {
             Some(end) => iterator.seek_for_prev(end),
             None => iterator.seek_to_last(),

@@ -24,7 +24,8 @@ impl LedgerStore {
         self.or_report(self.pages().map(|pages| pages.suspend()));
     }
 
-    /// The height of the tree checkpoint, if a restart can use it: the changes of all later blocks must be kept.
+    /// The height of the tree checkpoint, if a restart can use it. A restart replays the changes of all later blocks,
+    /// so those must not have been pruned.
     pub fn checkpoint_height(&self) -> Option<Height> {
         let saved = self.or_report(self.pages().map(|pages| pages.saved_height()));
         saved.filter(|height| self.is_replayable_from(*height))
@@ -34,8 +35,9 @@ impl LedgerStore {
         self.tip() >= Some(height) && height.saturating_add(1) >= self.oldest_changes()
     }
 
-    /// Saves a tree that uses this store's paging as the checkpoint at `height`. Only changed pages are written.
-    /// Returns false, and keeps the previous checkpoint, if the block at `height` is not written yet or is pruned.
+    /// Saves `tree`, which must be backed by this store's page file, as the checkpoint at `height`. Only changed pages
+    /// are written. Returns false, and keeps the previous checkpoint, if the block at `height` is not written yet or is
+    /// pruned.
     ///
     /// # Errors
     /// If the disk fails. The previous checkpoint stays usable.
@@ -61,7 +63,8 @@ impl LedgerStore {
         self.pages()?.verify()
     }
 
-    /// Starts building a tree from an empty one, with all its pages on disk.
+    /// Returns a builder that adds entries to the tree `empty`. The builder writes every page to disk instead of
+    /// keeping it in memory.
     ///
     /// # Errors
     /// If the page file cannot be opened.

@@ -1,5 +1,5 @@
-//! The stored form of a block from ledger format 11. It omits values that are stored among the block's changes, and
-//! leaves signatures uncompressed.
+//! The stored form of a block in ledger format 11 and later. It omits values that are already stored in the block's
+//! changes, and leaves signatures uncompressed.
 //!
 //! The layout is [`TAG`], the byte length of the signatures, the signatures, and a compressed sequence of pieces. Each
 //! piece is a length, that many bytes of the block's encoding, and a *hole*: a number that identifies the omitted bytes
@@ -14,7 +14,8 @@ use std::ops::ControlFlow;
 use witan_ledger::{BlockCommit, Entry, Value};
 use witan_types::{Block, Height, IdentifiedTransaction, Key, Op, Signature};
 
-/// Marks a compact block. It differs from any block's length, and from the [shared values](super::shared_values) tag.
+/// Starts a compact block. It cannot be confused with the length prefix of a plain block, or with the
+/// [shared values](super::shared_values) tag.
 pub(super) const TAG: [u8; 4] = [0xFE, 0xFF, 0xFF, 0xFF];
 /// Special holes: `END` ends the block, and `SIGNATURE` stands for the next signature. Other holes index the changes.
 const END: u32 = u32::MAX;

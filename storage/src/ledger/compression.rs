@@ -2,11 +2,11 @@
 
 use lz4_flex::block::{CompressTable, compress_into_with_table, get_maximum_output_size};
 
-/// Compression is worthwhile if it saves at least the record's size divided by this number.
+/// A record compresses poorly if it shrinks by less than `record.len() / MIN_SAVING_PARTS` bytes.
 const MIN_SAVING_PARTS: usize = 8;
 /// The number of records stored uncompressed after a record that compressed poorly.
 const SKIPPED_RECORDS: u32 = 7;
-/// The values of an LZ4 token's literal length, and of an extension byte, that mean that another length byte follows.
+/// LZ4 signals that another length byte follows with 15 in a token's literal length, and with 255 in an extension byte.
 const MORE_IN_TOKEN: u8 = 15;
 const MORE_IN_BYTE: u8 = 255;
 

@@ -1,7 +1,8 @@
 //! Installation of a verified snapshot as a group's ledger.
 //!
-//! The first write deletes the group and marks it as installing, and the last one sets its tip and clears the mark. In
-//! between the group has no tip, so nothing reads it. Opening the database deletes a group that is still marked.
+//! The first write deletes the group's data and marks the group as installing. The last write sets the group's tip and
+//! clears the mark. In between, the group has no tip, so nothing reads it. Opening the database deletes a group that is
+//! still marked.
 
 use super::checkpoint::TreeBuilder;
 use super::{
@@ -50,7 +51,7 @@ impl LedgerStore {
     pub fn begin_install(&self, rules: &Rules, head: Head) -> Result<Installer<'_>, StorageError> {
         let floors = self.trees.lock_floors();
         let mut batch = self.deletion()?;
-        // A reader that overlaps the deletion checks the floor afterwards, and so reports its height as pruned.
+        // Readers check the floor after reading, so a read that races with the deletion reports "pruned".
         batch.put(self.meta_key(FLOOR), head.block.block.header.height.to_be_bytes());
         batch.put(self.meta_key(INSTALLING), []);
         let is_later = head.block.block.header.epoch > witan_types::Epoch(1)
@@ -90,7 +91,8 @@ impl LedgerStore {
         Ok(())
     }
 
-    /// Deletes the tree checkpoint, and returns a batch that deletes everything else but the consensus log's position.
+    /// Deletes the tree checkpoint, and returns a batch that deletes the rest of the group's data. Only the consensus
+    /// log positions from [`LedgerStore::note_recorded`] are kept.
     fn deletion(&self) -> Result<WriteBatch, StorageError> {
         self.pages()?.discard()?;
         self.instance.floors().set(self.group, 0);
@@ -160,7 +162,7 @@ impl Installer<'_> {
         self.tree.add(&entries)?;
         for (key, entry) in entries {
             self.run_bytes += key.0.len() + entry.size() + ENTRY_OVERHEAD;
-            // A moved entry's version has the height of another group's block.
+            // Cap the height: an entry that arrived in a slot move carries a height from another group's chain.
             let height = entry.version.height().min(self.head.block.block.header.height);
             self.run.push((key, height, entry.encode()));
         }
@@ -177,7 +179,8 @@ impl Installer<'_> {
         let versions = run.iter().filter(|(key, ..)| !key.is_reserved());
         let history =
             versions.map(|(key, height, entry)| (keys::history(store.group, key, *height), entry.as_slice()));
-        // Reserved keys sort first, and RocksDB refuses an empty table.
+        // RocksDB refuses an empty table, and only user keys have history. They sort after reserved keys, so the last
+        // key shows whether the run has any.
         let has_versions = run.last().map(|(key, ..)| !key.is_reserved());
         has_versions
             .map_or(Ok(()), |_| store.ingest((STATE, Shape::State), state))

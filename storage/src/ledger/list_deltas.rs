@@ -9,7 +9,8 @@ use witan_types::codec::bounded;
 
 /// Smaller lists are stored in full, so that reading them needs no earlier versions.
 const MIN_DELTA_LIST_BYTES: usize = 1024;
-/// A list is stored in full whenever its length reaches a new multiple of this, which bounds the lookups to rebuild it.
+/// A list is stored in full whenever its length reaches a new multiple of `FULL_LIST_INTERVAL`. This bounds the number
+/// of deltas that a read must apply.
 const FULL_LIST_INTERVAL: usize = 32;
 
 /// A block's change to one key.

@@ -85,8 +85,8 @@ impl LedgerStore {
         bytes.map(|bytes| self.decode("header", &bytes)).transpose()
     }
 
-    /// Lists up to `limit` completed transactions, newest first, starting at `from`. A cross-shard transaction is
-    /// listed by its coordinator. With `account`, lists only transactions that it signed or that pay it.
+    /// Lists up to `limit` completed transactions, newest first, starting at `from`. A cross-shard transaction appears
+    /// in its coordinator's list. With `account`, lists only transactions with that account as signer or recipient.
     pub fn transactions(
         &self,
         account: Option<&Account>,
@@ -102,7 +102,7 @@ impl LedgerStore {
         self.or_report(self.read_height(UNINDEXED)).filter(|height| *height >= self.oldest_changes())
     }
 
-    /// The transactions completed at `height` that `account` signed or that pay it, in receipt order.
+    /// The transactions completed at `height` with `account` as signer or recipient, in receipt order.
     pub fn transactions_at(&self, account: &Account, height: Height) -> Vec<ListedTransaction> {
         self.or_report(self.snapshot().read_transactions_at(account, height))
     }

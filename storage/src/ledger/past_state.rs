@@ -46,14 +46,14 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Returns a lookup of the reserved keys after the block at `height`, which must be among the last
-    /// [`STATE_WINDOW`].
+    /// Returns a function that reads reserved keys as they were after the block at `height`. That block must be among
+    /// the last [`STATE_WINDOW`] blocks.
     pub fn records_at(&self, height: Height) -> impl Fn(&Key) -> Option<Entry> {
         let replaced = self.store.or_report(self.replaced_records(height));
         move |key| replaced.get(key).cloned().unwrap_or_else(|| self.store.or_report(self.read_entry(key)))
     }
 
-    /// The entries at `height` of the reserved keys that later blocks changed.
+    /// For each reserved key that changed after `height`, the entry that it had at `height`.
     pub(super) fn replaced_records(
         &self,
         height: Height,

@@ -53,7 +53,8 @@ impl LedgerStore {
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
-        // Also keep the seals that unsealed blocks have unpinned: a snapshot of the sealed state still needs them.
+        // Also keep the seals that are pinned as of the sealed tip, even if a later block has unpinned them: a snapshot
+        // of the sealed state still needs them.
         let released = snapshot.replaced_records(sealed)?;
         let released = released.iter().filter_map(|(key, entry)| pinned_by(key, entry.as_ref()?));
         let pinned: BTreeSet<Height> = released.chain(pinned.iter().copied()).collect();
@@ -88,7 +89,8 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Returns the next step's floor, and each key changed by the blocks to prune with its last encoded [`KeyUpdate`].
+    /// Returns the floor that the next pruning step reaches, and the keys changed by the blocks that the step deletes.
+    /// Each key comes with its last encoded [`KeyUpdate`] in those blocks.
     fn changed_keys(
         &self,
         old: Height,
@@ -109,7 +111,8 @@ impl LedgerSnapshot<'_> {
         Ok((floor, changed))
     }
 
-    /// Deletes a key's versions below `floor`, except that the latest is stored inline unless it is a deletion.
+    /// Collapses a key's versions below `floor` into the newest of them, whose entry is stored inline in the history
+    /// index. If that version is a deletion, none is kept.
     fn collapse_history(
         &self,
         batch: &mut WriteBatch,

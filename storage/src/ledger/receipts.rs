@@ -1,8 +1,8 @@
 //! Stored receipts and their indexes.
 //!
-//! A receipt holds every value that its transaction read. A large value that the state held just before or after the
-//! block is stored as a reference to the key's history instead. Pruning keeps both of these states for every retained
-//! block, so references need no retention of their own.
+//! A receipt holds every value that its transaction read. If a large value is also in the state just before or just
+//! after the block, the stored receipt refers to the key's history instead of copying the value. Pruning keeps both
+//! states for every retained block, so a reference never dangles.
 
 use super::items::ItemLocation;
 use super::{ACCOUNTS, LedgerSnapshot, LedgerStore, RECEIPTS, TRANSACTIONS};
@@ -27,13 +27,14 @@ const MIN_REFERENCED_BYTES: usize = 128;
 enum Reference {
     /// The key's entry before the block.
     Before,
-    /// The first items of the key's list after the block, which later appends in the same block extended.
+    /// A prefix of the key's list after the block. Used when the same block appended more items after the read.
     ListPrefix { items: u32, version: Version },
     /// The key's entry after the block.
     After,
 }
 
-/// A stored receipt: the signer, the receipt without its referenced entries, and the references by read index, if any.
+/// A stored receipt with its signer. Entries stored by reference are omitted from `receipt`, and listed in `references`
+/// by the index of the read.
 pub(super) struct StoredReceipt {
     pub(super) signer: Account,
     pub(super) receipt: Receipt,
@@ -86,7 +87,8 @@ impl LedgerStore {
         });
     }
 
-    /// Stores each receipt as `encode` writes it, and indexes it by the returned ID. Returns the locations.
+    /// Stores and indexes the receipts, and returns their locations. `encode` writes a receipt's bytes and returns its
+    /// transaction ID.
     fn put_items<T>(
         &self,
         batch: &mut WriteBatch,
@@ -182,7 +184,7 @@ fn written_by(commit: &BlockCommit, key: &Key, entry: &Entry) -> Option<Referenc
 }
 
 impl LedgerSnapshot<'_> {
-    /// Maps each stored receipt of a block.
+    /// Applies `map` to each stored receipt of a block, and collects the results.
     pub(super) fn read_receipts<T>(
         &self,
         height: Height,

@@ -16,7 +16,8 @@ impl LedgerStore {
     /// must have no writer meanwhile.
     ///
     /// # Errors
-    /// [`StorageError::OutOfOrder`] if those blocks are too many or any is sealed; otherwise if the disk fails.
+    /// [`StorageError::OutOfOrder`] if this would delete a sealed block or more than [`STATE_WINDOW`] blocks; otherwise
+    /// if the disk fails.
     pub fn rewind(&self, height: Height) -> Result<(), StorageError> {
         let _floors = self.trees.lock_floors();
         let snapshot = self.snapshot();

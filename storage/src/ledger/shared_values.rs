@@ -13,7 +13,8 @@ use witan_types::{Block, Height, Key, Op};
 
 /// Smaller values are copied, which costs less than a second lookup.
 const MIN_SHARED_BYTES: usize = 512;
-/// Marks a stored block or entry that holds references. It differs from any block's length and any entry's type.
+/// Starts a stored block or entry that holds references. It cannot be confused with the length prefix of a plain block,
+/// or with the type byte of a plain entry.
 const TAG: [u8; 4] = [u8::MAX; 4];
 
 /// The bytes of an entry's value, if it is a byte string large enough to be shared.
@@ -43,10 +44,11 @@ impl EntryReference {
     }
 }
 
-/// A block's encoding in pieces. A piece's key stands for the omitted value that follows: that key's new shared value.
+/// A block's encoding with the shared values cut out. Each piece holds the bytes before a cut, and the key under which
+/// the block's changes store the omitted value. The last piece has no key.
 type Pieces<Bytes, K> = Vec<(Bytes, Option<K>)>;
 
-/// The stored form of a block below format 11, which 0.1.1 still reads after a downgrade.
+/// Encodes a block for ledger formats below 11. Release 0.1.1 can read this encoding after a downgrade.
 pub(super) fn stored_block(commit: &BlockCommit) -> Vec<u8> {
     let encoding = encode(&*commit.block);
     let encoding = encoding.as_slice();

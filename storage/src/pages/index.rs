@@ -28,7 +28,7 @@ pub(super) fn write(path: &Path, checkpoint: &TreeCheckpoint) -> Result<(), Stor
         .map_err(|error| StorageError::from_io(&error, path))
 }
 
-/// Deletes the file durably, because its pages may be overwritten next.
+/// Deletes the index file. The deletion must be durable, because the pages that the file lists may be overwritten next.
 pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
     let removed = remove_if_present(path);
     let synced = removed.and_then(|was_present| if was_present { sync_parent(path) } else { Ok(()) });

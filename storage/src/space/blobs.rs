@@ -6,7 +6,7 @@ use super::Room;
 use crate::database::LedgerDb;
 use crate::error::StorageError;
 
-/// A file is worth rewriting if it has more than one byte of garbage per this many live bytes.
+/// A file is worth rewriting if `garbage_bytes > live_bytes / LIVE_PER_GARBAGE`.
 const LIVE_PER_GARBAGE: u64 = 16;
 
 struct BlobFile {
@@ -58,7 +58,8 @@ impl LedgerDb {
             };
             let collected =
                 self.instance.set_options(family, &collect("true")).map(|()| self.compact_family(family));
-            // Always disable collection: even a failed call may have enabled it for background compactions.
+            // Disable collection even if enabling it returned an error: the option may have taken effect anyway, and
+            // would then apply to background compactions.
             collected.and(self.instance.set_options(family, &collect("false")))?;
             files = self.blob_files(family)?;
             // The compaction failed, or shutdown cancelled it.

@@ -138,9 +138,10 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
 /// Whether another record starts after `at`, which proves that the record at `at` was synced. `next` is the sequence
 /// number that follows the last write batch whose first fragment is intact.
 ///
-/// A user's value may look like a record, and must not make a torn write look like damage. A candidate inside the bad
-/// record's claimed payload must therefore have exactly the sequence number after that record's. A candidate elsewhere
-/// may skip as many numbers as the bytes in between could have used.
+/// A user's value may look like a record, and must not make a torn write look like damage. A candidate record inside
+/// the bad record's claimed payload therefore counts only if its sequence numbers directly follow the bad record's. A
+/// candidate elsewhere may start above `next`, because records in between may be lost, but by at most
+/// `candidate offset - at + BLOCK_BYTES`.
 fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
     let well_formed = |at| Header::read(log, at).filter(|header| header.is_well_formed());
     let after_bad =
@@ -157,7 +158,7 @@ fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
             let skipped = sequences.start.checked_sub(next);
             skipped.is_some_and(|skipped| skipped <= (header.at - at + BLOCK_BYTES) as u64)
         }),
-        // A real first fragment is too short to hold its sequence numbers only at the end of a block.
+        // This fragment is too short to hold sequence numbers, so it can be real only if a block boundary cut it off.
         None => !is_in_payload(header.at) && header.end().is_multiple_of(BLOCK_BYTES),
     };
     let headers = (at + 1..log.len()).filter_map(|at| Header::read(log, at));
