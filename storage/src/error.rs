@@ -104,11 +104,9 @@ impl StorageError {
         if FULL.iter().any(|sign| reason.contains(sign)) {
             return StorageError::Full { path: dir.to_path_buf(), reason };
         }
-        if kind == ErrorKind::IOError
-            && reason.to_ascii_lowercase().contains("lock")
-            && reason.contains("/LOCK")
-            && !reason.contains("Permission denied")
-        {
+        let is_held = reason.contains("lock hold by current process")
+            || (reason.contains("While lock file") && reason.contains("temporarily unavailable"));
+        if kind == ErrorKind::IOError && is_held {
             return StorageError::Locked { dir: dir.to_path_buf() };
         }
         let path = named_file(&reason, dir).unwrap_or_else(|| dir.to_path_buf());

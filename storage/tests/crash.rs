@@ -485,6 +485,17 @@ fn a_directory_in_use_is_refused() {
 }
 
 #[test]
+fn a_lock_file_that_cannot_be_opened_is_not_taken_for_another_process() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(open(dir.path()).unwrap());
+    let lock = dir.path().join("consensus/LOCK");
+    std::fs::remove_file(&lock).unwrap();
+    std::fs::create_dir(&lock).unwrap();
+    let error = open(dir.path()).unwrap_err();
+    assert!(matches!(error, StorageError::Io { .. }), "{error}");
+}
+
+#[test]
 fn a_data_directory_that_cannot_be_made_is_an_error_with_its_path() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
