@@ -242,7 +242,7 @@ impl Message {
 /// Checks that a block belongs to this instance and is not from round 0, which has no leader.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag == 0 {
-        return Err(Rejected::Inconsistent("a block at height 0"));
+        return Err(Rejected::Inconsistent("a block of round 0"));
     }
     check_block(instance, block)
 }
