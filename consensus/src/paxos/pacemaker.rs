@@ -13,7 +13,7 @@ use witan_types::{ValidatorIndex, Wire};
 const BEATS: u32 = 4;
 /// A follower counts as reachable until it has missed this many heartbeats.
 const MAX_MISSED: u32 = 2 * BEATS;
-/// When the leader is known to be absent, the election timeout shrinks to `base_timeout / SHORT_WAIT`.
+/// When the leader is known to be absent, the election timeout shrinks to `base_timeout / SHORT_WAIT`, plus jitter.
 const SHORT_WAIT: u32 = 10;
 
 /// The engine's timers. Each has a serial number, by which stale timeouts are ignored.

@@ -14,8 +14,8 @@
 //! always 0, so a later ballot can propose the block again without changing its id.
 //!
 //! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under
-//! the same ballot. Accepting a different block at an occupied height drops the old block and its descendants, which
-//! can no longer be chosen.
+//! the same ballot. Accepting a different block at an occupied height drops the old block and its descendants. None
+//! of them can have been chosen under a lower ballot.
 //!
 //! | File | Contents |
 //! |---|---|
