@@ -17,8 +17,10 @@ const GOSSIP_LOSS: u64 = 20;
 
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
-        if let Some(id) =
-            self.identities.id(at).filter(|_| self.is_honest(at) && !self.is_stale(at, group, &bytes))
+        if let Some(id) = self
+            .identities
+            .id(at)
+            .filter(|_| self.attackers.is_honest(at) && !self.is_stale(at, group, &bytes))
         {
             if self.scenario.has_epochs() {
                 self.check_epoch_send(at, group, &bytes);
@@ -62,12 +64,14 @@ impl World {
         let Packet { from, group, delivery, .. } = packet;
         let goes_down = self.message_crash_point(from, group, &packet.bytes, false);
         // A node that crashed partway through a broadcast sends nothing to the remaining peers.
-        if goes_down || self.nodes.node(from).process.is_none() || self.crash_points.loses(to, &packet.bytes)
+        if goes_down
+            || self.nodes.node(from).process.is_none()
+            || self.plan.crash_points.loses(to, &packet.bytes)
         {
             return;
         }
         self.trace.bytes(&packet.bytes);
-        self.meter.work.messages += 1;
+        self.plan.meter.work.messages += 1;
         let Some(to) = self.attackers.twins().route(self.queue.now_us(), from, to, delivery) else { return };
         let letter = Letter { to, bytes: Arc::clone(&packet.bytes) };
         let Some(says) = self.attackers.say((self.home(from), group), &letter, &mut self.random) else {
@@ -94,8 +98,8 @@ impl World {
             if !self.random.chance(self.faults.loss()) {
                 let late = self.random.below(self.faults.delay());
                 let carried =
-                    self.machines.carry(self.queue.now_us(), (sender, receiver), packet.bytes.len());
-                let takes = self.random.within(self.delays.latency.clone()).saturating_add(late);
+                    self.net.machines.carry(self.queue.now_us(), (sender, receiver), packet.bytes.len());
+                let takes = self.random.within(self.net.delays.latency.clone()).saturating_add(late);
                 let takes = takes.saturating_add(carried).saturating_add(after_us);
                 match self.faults.line(sender, receiver, &|at, group| self.leads(at, group)) {
                     Some(line) => self.transmit_degraded(to, takes, packet, &line),
@@ -127,7 +131,7 @@ impl World {
     /// Returns the ID of the connection between two nodes, if it is up.
     fn link(&self, a: usize, b: usize) -> Option<u64> {
         let (a, b) = (self.home(a), self.home(b));
-        self.links.get(&(a.min(b), a.max(b))).copied()
+        self.net.links.get(&(a.min(b), a.max(b))).copied()
     }
 
     /// Opens and closes connections to match the processes and faults. A crash closes all of a node's connections, even
@@ -138,19 +142,19 @@ impl World {
             for b in a + 1..nodes {
                 let runs = |at: usize| self.nodes.get(at).is_some_and(|node| node.process.is_some());
                 let wanted = runs(a) && runs(b) && !self.faults.is_disconnected(a, b);
-                if wanted == self.links.contains_key(&(a, b)) {
+                if wanted == self.net.links.contains_key(&(a, b)) {
                     continue;
                 }
                 if wanted {
                     let number = self.queue.next_id();
-                    self.links.insert((a, b), number);
+                    self.net.links.insert((a, b), number);
                 } else {
-                    self.links.remove(&(a, b));
+                    self.net.links.remove(&(a, b));
                 }
                 let twin_of = |at: usize| self.attackers.twins().twin_of(at);
                 let twins = [twin_of(a).map(|at| (at, b)), twin_of(b).map(|at| (at, a))];
                 for (at, peer) in [(a, b), (b, a)].into_iter().chain(twins.into_iter().flatten()) {
-                    let delay = 10 * self.random.within(self.delays.notification.clone());
+                    let delay = 10 * self.random.within(self.net.delays.notification.clone());
                     self.schedule_node(delay, at, NodeEvent::PeerChanged(peer));
                 }
             }

@@ -268,10 +268,10 @@ impl World {
             self.plan_change();
             self.approve_planned();
         }
-        self.crash_points.open_until_us = Some(self.queue.now_us().saturating_add(WINDOW_US));
+        self.plan.crash_points.open_until_us = Some(self.queue.now_us().saturating_add(WINDOW_US));
         let wall_ms = self.queue.wall_ms();
         for at in std::iter::repeat_n(AUTHOR, TO_AUTHOR).chain([SECOND_AUTHOR]) {
-            let Some(transaction) = self.clients.spanning(wall_ms) else { return };
+            let Some(transaction) = self.load.clients.spanning(wall_ms) else { return };
             self.record(&transaction);
             let transaction = IdentifiedTransaction::from(transaction);
             self.schedule_replica(500, at, GROUP, ReplicaEvent::Submit(transaction));
@@ -281,16 +281,16 @@ impl World {
     /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
     pub(crate) fn crash_point(&mut self, at: usize, step: Step) -> bool {
         let Plan::CrashInPipeline(planned) = *self.scenario.inner_plan() else { return false };
-        let is_open = self.crash_points.open_until_us.is_some_and(|until| self.queue.now_us() < until);
+        let is_open = self.plan.crash_points.open_until_us.is_some_and(|until| self.queue.now_us() < until);
         if !is_open || at >= self.scenario.nodes + usize::from(self.scenario.has_epochs()) {
-            self.crash_points.open_until_us = self.crash_points.open_until_us.filter(|_| is_open);
+            self.plan.crash_points.open_until_us = self.plan.crash_points.open_until_us.filter(|_| is_open);
             return false;
         }
-        self.crash_points.places.push((at, step));
-        if self.crash_points.places.len() != planned.place {
+        self.plan.crash_points.places.push((at, step));
+        if self.plan.crash_points.places.len() != planned.place {
             return false;
         }
-        self.crash_points.open_until_us = None;
+        self.plan.crash_points.open_until_us = None;
         let (incarnation, hit) = (self.nodes.node(at).incarnation, self.hit(planned.whom, at));
         self.trace.event(
             self.queue.now_us(),
@@ -305,7 +305,7 @@ impl World {
             Whom::Signers => (0..self.scenario.all_nodes()).for_each(|home| self.crash_signer(home)),
             _ => {}
         }
-        self.crash_points.crashed = Some(Crashed { node: at, step, hit });
+        self.plan.crash_points.crashed = Some(Crashed { node: at, step, hit });
         self.apply_faults();
         self.nodes.node(at).incarnation != incarnation
     }
@@ -318,7 +318,7 @@ impl World {
         bytes: &[u8],
         is_received: bool,
     ) -> bool {
-        if self.crash_points.open_until_us.is_none() {
+        if self.plan.crash_points.open_until_us.is_none() {
             return false;
         }
         let (sent, delay) = match Message::decode(split_epoch(bytes).1) {

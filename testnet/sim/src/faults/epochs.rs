@@ -5,11 +5,13 @@ use crate::checkers::WriteAhead;
 use crate::report::EpochCounts;
 use crate::report::trace::TraceEvent;
 use crate::scenario::Epochs;
+use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
 use crate::world::{Delivery, Packet, ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use witan_ledger::Directory;
 use witan_ledger::configuration::{Member, Terms};
 use witan_replica::{Message, Standing};
 use witan_types::envelope::Contents;
@@ -34,6 +36,15 @@ pub(crate) struct EpochFaults {
     last_victim: Option<usize>,
     /// The epoch and view of each node's latest failure report in each group.
     pub(crate) reports: BTreeMap<(usize, GroupId), (Epoch, u64)>,
+}
+
+impl Scenario {
+    fn has_fault_budget(&self, directory: &Directory) -> bool {
+        match self.epochs() {
+            Some(Epochs::Failover) => directory.groups().all(|(_, entry)| entry.committee.max_faulty() > 0),
+            _ => self.attackers().len() < self.tolerance(),
+        }
+    }
 }
 
 impl World {
@@ -72,30 +83,31 @@ impl World {
         let hosted = self.nodes.iter().flat_map(|node| &node.groups);
         let mut disks =
             hosted.filter(|(group, _)| !self.directory.is_retired(**group)).map(|(_, hosted)| &hosted.disk);
-        self.epoch_faults.counts.lost_disks < MAX_LOSSES
-            && self.has_fault_budget()
+        self.plan.epoch_faults.counts.lost_disks < MAX_LOSSES
+            && self.scenario.has_fault_budget(&self.directory)
             && disks.all(|disk| disk.durable_sealed_tip() >= disk.stable)
-            && self.checkers.iter().all(is_intact)
+            && self.checks.groups.iter().all(is_intact)
             && !self.is_removing_from_a_view()
     }
 
     /// The running and the next epochs of the primary-backup shards.
     pub(crate) fn epochs_with_views(&self) -> impl Iterator<Item = &Terms> {
-        let epochs = self.checkers.iter().filter(|(group, _)| !self.directory.is_retired(**group)).flat_map(
-            |(group, chain)| {
-                chain
-                    .epochs
-                    .terms(chain.epochs.running())
-                    .into_iter()
-                    .chain(self.directory.record(*group).map(|it| &it.terms))
-            },
-        );
+        let epochs =
+            self.checks.groups.iter().filter(|(group, _)| !self.directory.is_retired(**group)).flat_map(
+                |(group, chain)| {
+                    chain
+                        .epochs
+                        .terms(chain.epochs.running())
+                        .into_iter()
+                        .chain(self.directory.record(*group).map(|it| &it.terms))
+                },
+            );
         epochs.filter(|terms| terms.record.engine.has_views())
     }
 
     /// A removed validator leaves a primary-backup shard without a successor, so it counts as a failure there.
     fn is_removing_from_a_view(&self) -> bool {
-        let planned = self.operators.planned.as_ref().map(|change| &change.kind);
+        let planned = self.load.operators.planned.as_ref().map(|change| &change.kind);
         let is_removed = |member: &Member| {
             matches!(planned, Some(ChangeKind::Action(Action::RemoveValidator { place, .. })) if *place == member.place)
                 || self.directory.roster().validators.iter().all(|it| it.place != member.place)
@@ -103,19 +115,10 @@ impl World {
         self.epochs_with_views().any(|terms| terms.record.members.iter().any(is_removed))
     }
 
-    fn has_fault_budget(&self) -> bool {
-        match self.scenario.epochs() {
-            Some(Epochs::Failover) => {
-                self.directory.groups().all(|(_, entry)| entry.committee.max_faulty() > 0)
-            }
-            _ => self.scenario.attackers().len() < self.scenario.tolerance(),
-        }
-    }
-
     /// Whether a primary-backup shard may depend on a node's disk alone: it is the last of its view or has asked to be, or the
     /// others may lack the block that they need to take over.
     fn is_indispensable(&self, at: usize, group: GroupId) -> bool {
-        let Some((record, chain)) = self.directory.record(group).zip(self.checkers.get(&group)) else {
+        let Some((record, chain)) = self.directory.record(group).zip(self.checks.groups.get(&group)) else {
             return false;
         };
         let (epoch, running) = (record.terms.epoch(), chain.epochs.running());
@@ -123,7 +126,7 @@ impl World {
         let is_running = record.is_open && chain.epochs.base(epoch) < Some(chain.agreement.newest());
         let has_backup = self.directory.view(group, epoch).is_some_and(|view| {
             view.members.count() > 1
-                && self.epoch_faults.reports.get(&(at, group)) != Some(&(epoch, view.number))
+                && self.plan.epoch_faults.reports.get(&(at, group)) != Some(&(epoch, view.number))
         });
         has_views && !(is_running && has_backup)
     }
@@ -136,7 +139,7 @@ impl World {
             .random
             .pick(&directory.nodes(GroupId::ROOT))
             .and_then(|node| self.identities.index_of(&node))?;
-        let at = self.epoch_faults.last_victim.filter(|_| self.random.chance(50)).unwrap_or(drawn);
+        let at = self.plan.epoch_faults.last_victim.filter(|_| self.random.chance(50)).unwrap_or(drawn);
         let joins = |group| {
             let mut own = directory
                 .roster()
@@ -146,7 +149,7 @@ impl World {
                 directory.record(group).is_some_and(|record| record.terms.log_of(&it.validator.key).is_none())
             })
         };
-        (self.is_honest(at)
+        (self.attackers.is_honest(at)
             && !self.live_groups().into_iter().any(|group| joins(group) || self.is_indispensable(at, group)))
         .then_some(at)
     }
@@ -178,8 +181,8 @@ impl World {
                 self.checkers(group).epochs.loses_records(at);
             }
         }
-        self.epoch_faults.last_victim = Some(at);
-        self.epoch_faults.counts.lost_disks += 1;
+        self.plan.epoch_faults.last_victim = Some(at);
+        self.plan.epoch_faults.counts.lost_disks += 1;
     }
 
     /// Sends all nodes the next envelope of a channel, sealed by an epoch that the receiving group has seen replaced.
@@ -198,12 +201,12 @@ impl World {
         let bytes = Message::Envelope(Arc::new(envelope)).bytes();
         let packet = Packet { from, group: destination, delivery: Delivery::OneWay, bytes };
         (0..self.scenario.all_nodes()).for_each(|to| self.transmit(to, 0, &packet));
-        self.epoch_faults.counts.forged_envelopes += 1;
+        self.plan.epoch_faults.counts.forged_envelopes += 1;
         Some(())
     }
 
     fn seal_with_keys_of(&self, group: GroupId, epoch: Epoch, contents: Contents) -> Option<Envelope> {
-        let (chain, leaves) = (self.checkers.get(&group)?, [contents.leaf()]);
+        let (chain, leaves) = (self.checks.groups.get(&group)?, [contents.leaf()]);
         let closing = chain.agreement.outcome(chain.epochs.base(Epoch(epoch.0 + 1))?)?;
         let outcome = Outcome { outbox_root: merkle_list::root(&leaves), ..closing.clone() };
         let members = (0..).map(ValidatorIndex).zip(&self.directory.epoch(group, epoch)?.members);

@@ -2,8 +2,11 @@
 
 use super::SimFault;
 use crate::checkers::{Promise, ensure};
+use crate::random::Random;
 use crate::report::trace::TraceEvent;
+use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
+use crate::world::queue::EventQueue;
 use crate::world::{SimEvent, World};
 use std::ops::RangeInclusive;
 use witan_checks::faults::Fault;
@@ -54,11 +57,11 @@ pub(crate) enum PruningEvent {
     },
 }
 
-impl World {
-    pub(crate) fn begin_pruning(&mut self) {
-        self.queue.schedule(1_000_000, SimEvent::Pruning(PruningEvent::Prune));
+impl EventQueue {
+    pub(crate) fn begin_pruning(&mut self, scenario: &Scenario, random: &mut Random) {
+        self.schedule(1_000_000, SimEvent::Pruning(PruningEvent::Prune));
         // Disasters take the place of these faults.
-        if self.scenario.recovers() {
+        if scenario.recovers() {
             return;
         }
         for (event, range) in [
@@ -66,11 +69,13 @@ impl World {
             (PruningEvent::Stall, 3_000_000..=35_000_000),
             (PruningEvent::Wipe, 35_000_000..=65_000_000),
         ] {
-            let after = self.random.within(range);
-            self.queue.schedule(after, SimEvent::Pruning(event));
+            let after = random.within(range);
+            self.schedule(after, SimEvent::Pruning(event));
         }
     }
+}
 
+impl World {
     /// Ends the faults. The liveness check starts once state sync is over, since a node does not report the
     /// transactions that it skips.
     pub(crate) fn settle(&mut self) {
@@ -185,7 +190,7 @@ impl World {
                         || hosted.disk.store.sealed_tip() + CAUGHT_UP < chain.agreement.newest()
                 })
             };
-            self.checkers.iter().find(is_behind).map(|(group, _)| (at, *group))
+            self.checks.groups.iter().find(is_behind).map(|(group, _)| (at, *group))
         };
         self.honest().find_map(lagging)
     }

@@ -5,6 +5,7 @@ use super::byzantine::Rewriters;
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{GROUP, Scenario};
+use crate::world::queue::EventQueue;
 use crate::world::{AMNESIA_UPTIME_US, CHECK_INTERVAL_US, NodeEvent, SimEvent, World};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +13,6 @@ use std::time::Duration;
 use witan_checks::faults::{Fault, Span};
 use witan_checks::micros;
 use witan_checks::timeline::{Load, Note, Sample, Standing, Timed};
-use witan_replica::GroupStatus;
 use witan_replica::attack::Attack;
 use witan_types::GroupId;
 use witan_types::genesis::Parameters;
@@ -118,39 +118,41 @@ impl Scenario {
     }
 }
 
-impl World {
+impl EventQueue {
     pub(crate) fn begin_timetable(&mut self, timetable: &Timetable) {
         let at = |time: Duration| CONNECT_US.saturating_add(micros(time));
         if timetable.load.is_some() {
-            self.queue.schedule(CONNECT_US / 2, SimEvent::ClientTick);
+            self.schedule(CONNECT_US / 2, SimEvent::ClientTick);
         }
         // Insertion order breaks ties: samples first, then fault ends, then fault starts.
         for look in &timetable.looks {
-            self.queue.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
+            self.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
         }
         for (index, timed) in timetable.faults.iter().enumerate() {
-            self.queue.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(index)));
+            self.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(index)));
         }
         for (index, timed) in timetable.faults.iter().enumerate() {
-            self.queue.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(index)));
+            self.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(index)));
         }
-        self.queue.schedule(at(timetable.lasts), SimEvent::Heal);
+        self.schedule(at(timetable.lasts), SimEvent::Heal);
     }
+}
 
+impl World {
     pub(crate) fn timetable_event(&mut self, moment: TimetableEvent) {
         match moment {
             TimetableEvent::Start(index) => self.start_timed(index),
             TimetableEvent::End(index) => self.end_timed(index),
             TimetableEvent::Sample => {
                 let sample = self.sample();
-                self.course.samples.push(sample);
+                self.plan.course.samples.push(sample);
             }
         }
     }
 
     /// Retries the faults that are waiting for a leader.
     pub(crate) fn retry_leader_faults(&mut self) {
-        for index in self.course.waiting.clone() {
+        for index in self.plan.course.waiting.clone() {
             self.start_timed(index);
         }
     }
@@ -159,7 +161,7 @@ impl World {
     pub(crate) fn count_leading_time(&mut self) {
         let is_measured = self.scenario.timetable().is_some() && !self.progress.is_healed();
         if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
-            *self.course.led.entry(leader).or_default() += Duration::from_micros(CHECK_INTERVAL_US);
+            *self.plan.course.led.entry(leader).or_default() += Duration::from_micros(CHECK_INTERVAL_US);
         }
     }
 
@@ -171,11 +173,11 @@ impl World {
         let resolved = if is_link { Ok(fault) } else { fault.resolve(&leader) };
         match resolved {
             Ok(fault) => {
-                self.course.waiting.remove(&index);
+                self.plan.course.waiting.remove(&index);
                 self.log_timeline(fault.to_string());
                 self.stage(index, fault);
             }
-            Err(group) if self.course.waiting.insert(index) => {
+            Err(group) if self.plan.course.waiting.insert(index) => {
                 self.log_timeline(format!("waiting for group {group} to elect a leader"));
             }
             Err(_) => {}
@@ -200,7 +202,7 @@ impl World {
                 }
             }
             _ => {
-                self.course.active.insert(index, self.faults.begin(SimFault::Shared(fault)));
+                self.plan.course.active.insert(index, self.faults.begin(SimFault::Shared(fault)));
                 self.apply_faults();
             }
         }
@@ -216,8 +218,8 @@ impl World {
 
     fn end_timed(&mut self, index: usize) {
         let Some(Timed { fault, .. }) = self.scenario.timed(index) else { return };
-        if self.course.waiting.remove(&index) {
-            self.course.unbegun.push(fault.to_string());
+        if self.plan.course.waiting.remove(&index) {
+            self.plan.course.unbegun.push(fault.to_string());
             return;
         }
         match &fault {
@@ -230,7 +232,7 @@ impl World {
                     .into_iter()
                     .for_each(|at| self.attackers.set_rewriters(usize::from(at), Rewriters::new()));
             }
-            _ => self.course.active.remove(&index).into_iter().for_each(|id| self.faults.end(id)),
+            _ => self.plan.course.active.remove(&index).into_iter().for_each(|id| self.faults.end(id)),
         }
         self.log_timeline(format!("healed: {fault}"));
         self.apply_faults();
@@ -239,7 +241,7 @@ impl World {
     fn log_timeline(&mut self, text: String) {
         self.trace.event(self.queue.now_us(), 0, TraceEvent::Fault(text.clone()));
         let at = Span(Duration::from_millis(self.queue.now_us().saturating_sub(CONNECT_US) / 1_000));
-        self.course.notes.push(Note { at, text });
+        self.plan.course.notes.push(Note { at, text });
     }
 
     /// Stops the node if its disk rejects writes, since it must not send anything that is not durable. Returns whether
@@ -255,18 +257,16 @@ impl World {
 
     /// Whether a node considers itself the leader of a group.
     pub(crate) fn leads(&self, at: usize, group: GroupId) -> bool {
-        self.nodes.status(at, group).and_then(|status| self.leader_in(&status)) == Some(self.home(at))
-    }
-
-    fn leader_in(&self, status: &GroupStatus) -> Option<usize> {
-        self.identities.index_of(&status.epoch.members.get(status.consensus.as_ref()?.leader?.at())?.node)
+        self.nodes.status(at, group).and_then(|status| self.identities.leader_in(&status))
+            == Some(self.home(at))
     }
 
     /// Returns a group's leader according to the validator with the highest view among those that know one.
     fn leader(&self, group: GroupId) -> Option<usize> {
         let statuses = (0..self.scenario.nodes).filter_map(|at| self.nodes.status(at, group));
-        let led = statuses
-            .filter_map(|it| Some(((it.epoch.epoch, it.consensus.as_ref()?.view), self.leader_in(&it)?)));
+        let led = statuses.filter_map(|it| {
+            Some(((it.epoch.epoch, it.consensus.as_ref()?.view), self.identities.leader_in(&it)?))
+        });
         led.max_by_key(|(view, _)| *view).map(|(_, leader)| leader)
     }
 

@@ -38,7 +38,7 @@ impl World {
             let Some(tip) = store.tip().filter(|_| is_retired || node.replica(group).is_some()) else {
                 continue;
             };
-            if self.checkers.get(&group)?.agreement.outcome(tip) != store.outcome(tip).as_ref() {
+            if self.checks.groups.get(&group)?.agreement.outcome(tip) != store.outcome(tip).as_ref() {
                 return None;
             }
             let handoff = |id: u32| match store.entry(&Record::Handoff(id).key())?.value {

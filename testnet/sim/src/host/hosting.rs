@@ -1,5 +1,6 @@
 //! Changes to the replicas that a node runs: partial hosting, and the rewinds that recoveries cause.
 
+use crate::scenario::Scenario;
 use crate::world::{ReplicaEvent, World};
 use witan_ledger::{Directory, MemoryStore, Store as _};
 use witan_replica::Event;
@@ -10,6 +11,13 @@ use witan_types::{GroupId, Height, IdentifiedTransaction};
 const DRAIN_US: u64 = 100_000;
 /// The time that forwarding to another node takes, in microseconds.
 const FORWARD_US: u64 = 50_000;
+
+impl Scenario {
+    /// Whether a node of a large network collects no votes. With every third seed, two nodes do not.
+    fn is_old_release(&self, node: usize) -> bool {
+        self.is_unprotected() || (self.seed.is_multiple_of(3) && (1..=2).contains(&node))
+    }
+}
 
 impl World {
     /// Whether a node follows all shards. The last one is configured to, and others do if no shard needs them.
@@ -72,15 +80,10 @@ impl World {
             && [Some(self.home(at)), self.identities.index_of(&peer)]
                 .into_iter()
                 .flatten()
-                .all(|node| !self.is_old_release(node));
+                .all(|node| !self.scenario.is_old_release(node));
         if group == GroupId::ROOT && (self.scenario.recovers() || self.scenario.reads() || collects) {
             self.step(at, group, Event::PeerProtocol(peer, Some(witan_types::NEWEST_PROTOCOL)));
         }
-    }
-
-    /// Whether a node of a large network collects no votes. With every third seed, two nodes do not.
-    fn is_old_release(&self, node: usize) -> bool {
-        self.scenario.is_unprotected() || (self.scenario.seed.is_multiple_of(3) && (1..=2).contains(&node))
     }
 
     /// Closes a replica to drop its blocks above `kept`, or all of them.

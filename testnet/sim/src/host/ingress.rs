@@ -97,8 +97,8 @@ impl World {
                 signatures += if overload.is_unprotected { counts.presented } else { counts.verified };
             }
             *self.nodes.ingress(at)?.thread(size) = Some((turn, results));
-            let takes =
-                self.machines.occupy(self.queue.now_us(), self.home(at), signatures * overload.signature_ns);
+            let cost_ns = signatures * overload.signature_ns;
+            let takes = self.net.machines.occupy(self.queue.now_us(), self.home(at), cost_ns);
             self.schedule_node(takes, at, NodeEvent::Verified(size));
         }
         Some(())
@@ -136,7 +136,7 @@ impl World {
         let (verified, mut counts) = (packets.into_iter().map(verify).collect(), verifier.signature_counts());
         counts.presented -= before.presented;
         counts.verified -= before.verified;
-        self.meter.work.signatures += counts.verified;
+        self.plan.meter.work.signatures += counts.verified;
         (verified, counts)
     }
 }

@@ -41,7 +41,7 @@ impl World {
         if due_in.is_some_and(|delay| is_eager || delay.is_zero()) && !lags {
             (writer.is_busy, writer.syncing) = (true, writer.policy.start());
             groups.values_mut().for_each(|hosted| hosted.disk.start_ledger_sync());
-            self.meter.work.ledger_syncs += 1;
+            self.plan.meter.work.ledger_syncs += 1;
             let takes = self.sync_time(at);
             return self.schedule_node(takes, at, NodeEvent::Disk(WriterEvent::LedgerSynced));
         }
@@ -58,7 +58,7 @@ impl World {
             if due_in.is_none() {
                 self.schedule_node(micros(SYNC_WITHIN), at, NodeEvent::Disk(WriterEvent::SyncDue));
             }
-            let takes = self.random.within(self.delays.write.clone());
+            let takes = self.random.within(self.net.delays.write.clone());
             self.schedule_node(takes, at, NodeEvent::Disk(WriterEvent::LedgerWritten));
         }
     }
@@ -100,7 +100,7 @@ impl World {
 
     /// Schedules a report to the replica, after all earlier reports.
     fn schedule_report(&mut self, at: usize, group: GroupId, event: ReplicaEvent) {
-        let (now_us, takes) = (self.queue.now_us(), self.random.within(self.delays.notification.clone()));
+        let (now_us, takes) = (self.queue.now_us(), self.random.within(self.net.delays.notification.clone()));
         let writer = &mut self.nodes.node(at).ledger_writer;
         writer.last_report_us = writer.last_report_us.max(now_us.saturating_add(takes));
         let after = writer.last_report_us.saturating_sub(now_us);

@@ -156,7 +156,7 @@ impl World {
 
     /// Attackers and faulty disks skip lost-record detection, because their purpose is to vote without records.
     fn detects_lost_records(&self, at: usize) -> bool {
-        self.is_honest(at) && self.scenario.disks.are_durable()
+        self.attackers.is_honest(at) && self.scenario.disks.are_durable()
     }
 
     /// Gives a running node's host an input and performs its actions, stopping if the node crashes partway.
@@ -195,7 +195,7 @@ impl World {
                     .process
                     .iter_mut()
                     .for_each(|it| drop(it.verifiers.insert(group, (*verifier).clone())));
-                if self.scenario.has_epochs() && !self.is_honest(at) {
+                if self.scenario.has_epochs() && !self.attackers.is_honest(at) {
                     self.retarget_attacker(at, group);
                 }
             }
@@ -216,7 +216,7 @@ impl World {
                     at,
                     TraceEvent::Fault(format!("group {group}: {report:?}")),
                 );
-                self.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
+                self.plan.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
             }
             Action::Read(id, cut) => self.queue_answer(at, id, cut),
             Action::Sign(id, requests) => self.ask_signer(at, id, requests),
@@ -240,10 +240,10 @@ impl World {
             self.check_failed_screening(at, group, height);
         }
         for evidence in &log.evidence {
-            let verdict = self.accountability.accused(at, evidence, self.directory.epochs(group));
+            let verdict = self.checks.accountability.accused(at, evidence, self.directory.epochs(group));
             self.record_group_result(group, verdict);
         }
-        if self.is_honest(at) {
+        if self.attackers.is_honest(at) {
             self.tally.batches += log.batches.len() as u64;
         }
         for (number, bytes) in log.batches.iter().chain(&log.records) {
@@ -285,7 +285,7 @@ impl World {
             return;
         }
         let key = (at, *to, envelope.source(), envelope.seal.outcome.height);
-        if self.scenario.relays == Relays::OfferOnce && !self.offered.insert(key) {
+        if self.scenario.relays == Relays::OfferOnce && !self.plan.offered.insert(key) {
             return;
         }
         if !nodes.is_empty() {
@@ -306,14 +306,14 @@ impl World {
         };
         for _ in 0..times {
             let late = if self.random.chance(10) { LATE_ENVELOPE } else { 1 };
-            let takes = self.random.within(self.delays.notification.clone()).saturating_mul(late);
+            let takes = self.random.within(self.net.delays.notification.clone()).saturating_mul(late);
             self.schedule_replica(takes, at, to, ReplicaEvent::Envelope(Arc::clone(envelope)));
         }
     }
 
     fn sync_log(&mut self, at: usize, group: GroupId) {
         if self.nodes.hosted(at, group).disk.start_log_sync() {
-            self.meter.work.log_syncs += 1;
+            self.plan.meter.work.log_syncs += 1;
             let takes = self.sync_time(at);
             self.schedule_replica(takes, at, group, ReplicaEvent::LogSynced);
         }
@@ -322,7 +322,7 @@ impl World {
     pub(crate) fn sync_time(&mut self, at: usize) -> u64 {
         let home = self.home(at);
         let slow = self.faults.has_slow_disk(home) || self.scenario.disks == Disks::ReportEarly;
-        let takes = self.random.within(if slow { SLOW_SYNC } else { self.delays.sync.clone() });
+        let takes = self.random.within(if slow { SLOW_SYNC } else { self.net.delays.sync.clone() });
         takes.saturating_add(self.faults.sync_delay(home))
     }
 
@@ -341,18 +341,18 @@ impl World {
             return;
         }
         if let Some((number, _)) = synced.batches.last() {
-            let delay = self.random.within(self.delays.notification.clone());
+            let delay = self.random.within(self.net.delays.notification.clone());
             self.schedule_replica(delay, at, group, ReplicaEvent::BatchesDurable(*number));
         }
         if let Some((seq, _)) = synced.records.last().filter(|_| self.scenario.disks != Disks::ReportEarly) {
-            let delay = self.random.within(self.delays.notification.clone());
+            let delay = self.random.within(self.net.delays.notification.clone());
             self.schedule_replica(delay, at, group, ReplicaEvent::Durable(*seq));
         }
         self.sync_log(at, group);
     }
 
     fn write(&mut self, at: usize, group: GroupId, writes: Vec<(WriteSeq, LedgerWrite)>) {
-        if self.is_honest(at) {
+        if self.attackers.is_honest(at) {
             writes.iter().for_each(|(seq, write)| self.check_write(at, group, *seq, write));
         }
         self.nodes.hosted(at, group).disk.queue_ledger_writes(writes);
@@ -374,7 +374,7 @@ impl World {
                     self.check_epoch_block(at, commit);
                 }
                 if self.scenario.reads() {
-                    self.reads.checker.executed(commit, |key| self.ownership.serves(group, key));
+                    self.load.reads.checker.executed(commit, |key| self.checks.ownership.serves(group, key));
                 }
                 let ascends = self.nodes.hosted(at, group).order.executes(commit.outcome.height);
                 let agrees = self.checkers(group).agreement.executed(at, &commit.outcome);
@@ -416,7 +416,7 @@ impl World {
 
     /// Feeds a client notification to the checkers. A commit notification acknowledges the block's transactions.
     fn notify(&mut self, at: usize, group: GroupId, notice: &Notice) {
-        if !self.is_honest(at) {
+        if !self.attackers.is_honest(at) {
             return;
         }
         let recovers = self.scenario.recovers();
@@ -429,7 +429,7 @@ impl World {
                 self.recoveries.timeline.expired.extend(ids);
                 Ok(())
             }
-            Notice::Expired(ids) => ids.iter().try_for_each(|id| self.recorder.report(*id, false)),
+            Notice::Expired(ids) => ids.iter().try_for_each(|id| self.checks.recorder.report(*id, false)),
             Notice::Dropped(_) => Ok(()),
         };
         self.record_group_result(group, durable.and(ascends));
@@ -438,7 +438,7 @@ impl World {
         {
             self.trace.number(commit.outcome.height);
             // After a move, a transaction ends in another group than the one that it was made for.
-            for liveness in self.checkers.values_mut().filter_map(|chain| chain.liveness.as_mut()) {
+            for liveness in self.checks.groups.values_mut().filter_map(|chain| chain.liveness.as_mut()) {
                 commit.receipts.iter().for_each(|receipt| liveness.committed(at, &receipt.id));
             }
             let chain = self.checkers(group);
@@ -450,12 +450,13 @@ impl World {
             if recovers {
                 return self.recoveries.timeline.acknowledged(self.queue.now_us(), &commit.outcome);
             }
-            self.locking.committed(commit);
-            self.overload.committed(commit);
+            self.checks.locking.committed(commit);
+            self.plan.overload.committed(commit);
             let stalled = self.faults.stalled();
-            self.stall.committed(commit, stalled);
+            self.plan.stall.committed(commit, stalled);
             for receipt in &commit.receipts {
-                let verdict = self.recorder.complete(self.queue.now_us(), self.conservation.issued, receipt);
+                let issued = self.checks.conservation.issued;
+                let verdict = self.checks.recorder.complete(self.queue.now_us(), issued, receipt);
                 self.record_group_result(group, verdict);
             }
             self.meter_commit(at, commit);

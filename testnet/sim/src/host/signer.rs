@@ -6,6 +6,7 @@ use crate::faults::crash_points::Step;
 use crate::report::SignerCounts;
 use crate::report::trace::TraceEvent;
 use crate::scenario::Scenario;
+use crate::world::queue::EventQueue;
 use crate::world::{NodeEvent, SimEvent, World};
 use std::collections::{BTreeMap, VecDeque};
 use witan_consensus::equivocation::conflict;
@@ -76,6 +77,13 @@ impl Signers {
         let homes = 0..if scenario.has_signers() { scenario.all_nodes() } else { 0 };
         Signers { all: homes.map(signer).collect(), counts: SignerCounts::default() }
     }
+
+    /// Schedules an event for a signer. A crash cancels it.
+    fn schedule_signer(&self, queue: &mut EventQueue, us: u64, home: usize, event: SignerEvent) {
+        if let Some(incarnation) = self.all.get(&home).map(|signer| signer.incarnation) {
+            queue.schedule(us, SimEvent::Signer(home, incarnation, event));
+        }
+    }
 }
 
 impl Scenario {
@@ -105,7 +113,8 @@ impl World {
     pub(super) fn ask_signer(&mut self, at: usize, id: u64, requests: Vec<Request>) {
         if !self.crash_point(at, Step::SignToAsk) {
             let call = Call { node: at, incarnation: self.nodes.node(at).incarnation, id };
-            self.schedule_signer(LINK_US, self.home(at), SignerEvent::Asked(call, requests));
+            let home = self.home(at);
+            self.signers.schedule_signer(&mut self.queue, LINK_US, home, SignerEvent::Asked(call, requests));
         }
     }
 
@@ -117,13 +126,6 @@ impl World {
                 self.trace.number(id);
                 self.with_host(at, |host, now| host.on_signed(now, id, answers));
             }
-        }
-    }
-
-    /// Schedules an event for a signer. A crash cancels it.
-    fn schedule_signer(&mut self, us: u64, home: usize, event: SignerEvent) {
-        if let Some(incarnation) = self.signers.all.get(&home).map(|signer| signer.incarnation) {
-            self.queue.schedule(us, SimEvent::Signer(home, incarnation, event));
         }
     }
 
@@ -146,7 +148,7 @@ impl World {
         self.trace.event(self.queue.now_us(), home, TraceEvent::Fault("its signer crashes".into()));
         self.tell_nodes(home, None);
         let down_us = self.random.within(DOWN);
-        self.schedule_signer(down_us, home, SignerEvent::Restart);
+        self.signers.schedule_signer(&mut self.queue, down_us, home, SignerEvent::Restart);
     }
 
     pub(crate) fn signer_event(&mut self, home: usize, incarnation: u64, event: SignerEvent) {
@@ -184,7 +186,7 @@ impl World {
         signer.pending.push_back(changes);
         signer.busy_until_us = signer.busy_until_us.max(self.queue.now_us()).saturating_add(takes);
         let after_us = signer.busy_until_us - self.queue.now_us();
-        self.schedule_signer(after_us, home, then);
+        self.signers.schedule_signer(&mut self.queue, after_us, home, then);
         self.crash_point(home, Step::SignerWriting);
     }
 
@@ -213,7 +215,7 @@ impl World {
         if let Err(refusal) = verdict {
             self.signers.counts.refused += 1;
             // A restored backup can repeat an epoch's number, and then the refusal is right.
-            let may_be_refused = !self.is_honest(at) || self.scenario.recovers();
+            let may_be_refused = !self.attackers.is_honest(at) || self.scenario.recovers();
             let statement = witan_types::Domain::split(&request.statement.bytes).map(|(domain, _)| domain);
             self.record_result(ensure(Promise::Innocence, may_be_refused, || {
                 format!("the signer of honest node {at} refused a statement in {statement:?}: {refusal}")
@@ -223,7 +225,7 @@ impl World {
         self.signers.counts.signed += 1;
         let key = self.identities.keys(home)?.iter().find(|key| key.public() == request.key)?;
         let signature = key.sign_bytes(&request.statement.bytes);
-        if !self.is_honest(at) {
+        if !self.attackers.is_honest(at) {
             let released = &mut self.signers.all.get_mut(&home)?.released;
             let found = released.iter().filter(|earlier| earlier.key == request.key).find_map(|earlier| {
                 let (first, second) = (&earlier.statement.bytes, &request.statement.bytes);

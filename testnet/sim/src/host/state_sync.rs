@@ -153,7 +153,7 @@ impl World {
                 if let Some((group, height)) = sync.server.take_build() {
                     self.start_export(at, group, height);
                 }
-                if !self.is_honest(at) {
+                if !self.attackers.is_honest(at) {
                     falsify(&mut response);
                 }
                 self.send_sync(at, from, Delivery::Response(id), response.encode());
@@ -204,7 +204,8 @@ impl World {
                 }
                 SyncAction::Report(node, error) => {
                     self.tally.rejected_parts += 1;
-                    let is_honest = self.identities.index_of(&node).is_some_and(|peer| self.is_honest(peer));
+                    let is_honest =
+                        self.identities.index_of(&node).is_some_and(|peer| self.attackers.is_honest(peer));
                     self.record_result(ensure(Promise::Innocence, !is_honest, || {
                         format!("node {at} rejected the state sync response of honest node {node}: {error}")
                     }));
@@ -249,7 +250,7 @@ impl World {
             verifier.filter(SnapshotVerifier::is_complete).expect("an install follows a complete download");
         if self.nodes.hosted(at, group).disk.store.tip().is_none() {
             let (store, height) = (MemoryStore::from_snapshot(parts, &verifier), verifier.header().height);
-            if let Some(seal) = store.seal(height).filter(|_| self.is_honest(at)) {
+            if let Some(seal) = store.seal(height).filter(|_| self.attackers.is_honest(at)) {
                 let verdict = self.check_seal(at, &seal);
                 self.record_group_result(group, verdict);
                 self.tally.state_syncs += 1;

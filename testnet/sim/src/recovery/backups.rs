@@ -1,12 +1,14 @@
 //! Backups of the whole network, which pass through the production exporter, verifier and cut check.
 
 use crate::checkers::{Failure, Promise};
+use crate::scenario::Scenario;
 use crate::world::World;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_ledger::export::RecoveryCheck;
 use witan_ledger::snapshot::{Export, PART_BYTES, Rules, SnapshotError, SnapshotVerifier};
 use witan_ledger::{Directory, MemoryStore, Store as _};
+use witan_types::Genesis;
 use witan_types::{GroupId, SecretKey};
 
 pub(super) type Ledgers = BTreeMap<GroupId, MemoryStore>;
@@ -19,6 +21,44 @@ pub(super) struct Backup {
     pub(super) keys: Vec<Vec<SecretKey>>,
     /// Whether `ledgers` are those that a restore gives. Most backups are never used, so they start as plain copies.
     is_exported: bool,
+}
+
+impl Scenario {
+    /// Exports the sealed states, verifies them from genesis and installs them. `None` if they are not a consistent cut.
+    fn export(&self, genesis: &Genesis, ledgers: &Ledgers) -> Result<Option<Ledgers>, SnapshotError> {
+        let (lifetime_ms, scheme) = (genesis.parameters.max_tx_lifetime_ms, self.scheme);
+        let (mut directory, mut check) = (Directory::first(genesis), RecoveryCheck::new(genesis));
+        let mut restored = Ledgers::new();
+        for (&group, store) in ledgers {
+            let Some(rules) = Rules::new(&directory, group, lifetime_ms, scheme) else { continue };
+            let height = store.sealed_tip();
+            let own_rules = if group == GroupId::ROOT {
+                rules.with_epochs(&Directory::read(genesis, store))
+            } else if store.outcome(height).is_some_and(|it| directory.epoch(group, it.epoch).is_some()) {
+                rules.clone()
+            } else {
+                return Ok(None);
+            };
+            let export: Export<Vec<u8>> =
+                Export::build((store, height), &own_rules, Default::default(), PART_BYTES, &mut |_| Ok(()))?;
+            let (mut verifier, mut parts) = (SnapshotVerifier::new(rules, export.head())?, Vec::new());
+            for id in export.ids() {
+                let part = export.part(id)?.ok_or(SnapshotError::Unexpected)?;
+                verifier.accept(part.clone())?;
+                check.add(group, &part).map_err(|_| SnapshotError::Unexpected)?;
+                parts.push(part);
+            }
+            if !verifier.is_complete() {
+                return Err(SnapshotError::Unexpected);
+            }
+            let ledger = MemoryStore::from_snapshot(parts, &verifier);
+            if group == GroupId::ROOT {
+                directory = Directory::read(genesis, &ledger);
+            }
+            restored.insert(group, ledger);
+        }
+        Ok(check.finish().is_ok().then_some(restored))
+    }
 }
 
 impl World {
@@ -72,7 +112,7 @@ impl World {
         if backup.is_exported || !has_survived {
             return has_survived.then_some(backup);
         }
-        match self.export(&backup.ledgers) {
+        match self.scenario.export(&self.genesis, &backup.ledgers) {
             Ok(ledgers) => Some(Backup { ledgers: Arc::new(ledgers?), is_exported: true, ..backup }),
             Err(error) => {
                 let what =
@@ -81,41 +121,5 @@ impl World {
                 None
             }
         }
-    }
-
-    /// Exports the sealed states, verifies them from genesis and installs them. `None` if they are not a consistent cut.
-    fn export(&self, ledgers: &Ledgers) -> Result<Option<Ledgers>, SnapshotError> {
-        let (lifetime_ms, scheme) = (self.genesis.parameters.max_tx_lifetime_ms, self.scenario.scheme);
-        let (mut directory, mut check) = (Directory::first(&self.genesis), RecoveryCheck::new(&self.genesis));
-        let mut restored = Ledgers::new();
-        for (&group, store) in ledgers {
-            let Some(rules) = Rules::new(&directory, group, lifetime_ms, scheme) else { continue };
-            let height = store.sealed_tip();
-            let own_rules = if group == GroupId::ROOT {
-                rules.with_epochs(&Directory::read(&self.genesis, store))
-            } else if store.outcome(height).is_some_and(|it| directory.epoch(group, it.epoch).is_some()) {
-                rules.clone()
-            } else {
-                return Ok(None);
-            };
-            let export: Export<Vec<u8>> =
-                Export::build((store, height), &own_rules, Default::default(), PART_BYTES, &mut |_| Ok(()))?;
-            let (mut verifier, mut parts) = (SnapshotVerifier::new(rules, export.head())?, Vec::new());
-            for id in export.ids() {
-                let part = export.part(id)?.ok_or(SnapshotError::Unexpected)?;
-                verifier.accept(part.clone())?;
-                check.add(group, &part).map_err(|_| SnapshotError::Unexpected)?;
-                parts.push(part);
-            }
-            if !verifier.is_complete() {
-                return Err(SnapshotError::Unexpected);
-            }
-            let ledger = MemoryStore::from_snapshot(parts, &verifier);
-            if group == GroupId::ROOT {
-                directory = Directory::read(&self.genesis, &ledger);
-            }
-            restored.insert(group, ledger);
-        }
-        Ok(check.finish().is_ok().then_some(restored))
     }
 }

@@ -25,7 +25,8 @@ impl World {
     pub(crate) fn is_stale(&self, at: usize, group: GroupId, bytes: &[u8]) -> bool {
         self.recoveries.stale.contains(&at)
             && self
-                .checkers
+                .checks
+                .groups
                 .get(&group)
                 .is_some_and(|it| it.epochs.is_dropped(split_epoch(bytes).0, Height::MAX))
     }
@@ -52,7 +53,8 @@ impl World {
     /// Checks the surviving history. No recovery may be under way.
     pub(crate) fn audit_timeline(&mut self) {
         let replayed = self.recoveries.timeline.replay(&self.genesis);
-        let verdict = replayed.map(|checkers| (self.ownership, self.recorder, self.contracts) = checkers);
+        let verdict = replayed
+            .map(|checkers| (self.checks.ownership, self.checks.recorder, self.checks.contracts) = checkers);
         self.record_result(verdict);
     }
 
@@ -79,7 +81,7 @@ impl World {
     /// The nodes that are `down` have their data intact.
     pub(super) fn check_cut(&mut self, down: &[usize]) {
         let is_held = |group: GroupId| {
-            let newest = self.checkers.get(&group).map(|chain| chain.agreement.newest());
+            let newest = self.checks.groups.get(&group).map(|chain| chain.agreement.newest());
             self.present()
                 .into_iter()
                 .any(|at| self.nodes.status(at, group).map(|it| it.tip.height) >= newest)
@@ -97,7 +99,7 @@ impl World {
         for commit in self.recoveries.timeline.blocks_of(GroupId::ROOT).cloned().collect::<Vec<_>>() {
             self.learn_directory(&commit);
         }
-        for (&group, chain) in &mut self.checkers {
+        for (&group, chain) in &mut self.checks.groups {
             if self.directory.group(group).is_none() {
                 *chain = GroupCheckers::new(&self.scenario, &self.genesis, group);
                 self.recoveries.timeline.drop_from(group, 0);
@@ -118,7 +120,7 @@ impl World {
         self.record_group_result(group, verdict);
         let terms = Terms::of_recovery(recovery, self.directory.roster().protocol);
         self.trace.set_engine(group, epoch, adapter(engine));
-        let (state, Some(chain)) = (&mut self.recoveries, self.checkers.get_mut(&group)) else {
+        let (state, Some(chain)) = (&mut self.recoveries, self.checks.groups.get_mut(&group)) else {
             return terms;
         };
         state.counts.dropped_blocks += chain.agreement.newest().saturating_sub(height);

@@ -200,7 +200,7 @@ impl World {
                 Keeps::LogsBut(_) => Keeps::Logs,
                 keeps => keeps,
             };
-            if let Some(chain) = self.checkers.get_mut(group).filter(|_| keeps != Keeps::Logs) {
+            if let Some(chain) = self.checks.groups.get_mut(group).filter(|_| keeps != Keeps::Logs) {
                 // A founder without a ledger looks new, so its owner must restore at least an old marker.
                 let needs_marker = ledger.is_none() && chain.epochs.signers_since(Epoch(1)).contains(&at);
                 let marker =
@@ -216,7 +216,7 @@ impl World {
             }
             hosted.disk.restore_ledger(ledger.cloned().unwrap_or_default());
         }
-        self.epoch_faults.counts.lost_disks += u64::from(keeps != Keeps::Logs);
+        self.plan.epoch_faults.counts.lost_disks += u64::from(keeps != Keeps::Logs);
         if keeps == Keeps::Nothing || is_absent {
             self.recoveries.unwitnessed.insert(at);
         }

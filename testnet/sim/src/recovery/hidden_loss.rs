@@ -72,7 +72,7 @@ impl World {
         let has_acted =
             |it: &GroupId| down.iter().any(|at| current(*at, *it, group).1 > counts(saved, *it).0);
         let keeps_blocks = |it: &GroupId| {
-            let newest = self.checkers.get(it).map(|chain| chain.agreement.newest());
+            let newest = self.checks.groups.get(it).map(|chain| chain.agreement.newest());
             backup.ledgers.get(it).map(|store| store.sealed_tip()) == newest
                 || self.nodes.hosts_of(*it).iter().any(|at| !down.contains(at) && !damaged.contains(at))
         };

@@ -14,8 +14,10 @@ mod survey;
 
 use crate::checkers::timeline::Timeline;
 use crate::checkers::{CheckResult, Promise, Versions, ensure};
+use crate::random::Random;
 use crate::report::RecoveryCounts;
 use crate::scenario::Scenario;
+use crate::world::queue::EventQueue;
 use crate::world::{SimEvent, World};
 use backups::Backup;
 use operator::Outage;
@@ -97,6 +99,17 @@ impl Recoveries {
     pub(crate) fn is_recovering(&self) -> bool {
         matches!(self.phase, Phase::Outage(_))
     }
+
+    pub(crate) fn begin_recoveries(
+        &mut self,
+        scenario: &Scenario,
+        queue: &mut EventQueue,
+        random: &mut Random,
+    ) {
+        let until_us = random.within(FIRST_SPELL_US) + u64::from(scenario.prunes()) * PRUNING_SPELL_US;
+        self.phase = Phase::Running { until_us };
+        queue.schedule(TICK_US, SimEvent::RecoveryTick);
+    }
 }
 
 impl Scenario {
@@ -107,13 +120,6 @@ impl Scenario {
 }
 
 impl World {
-    pub(crate) fn begin_recoveries(&mut self) {
-        let until_us =
-            self.random.within(FIRST_SPELL_US) + u64::from(self.scenario.prunes()) * PRUNING_SPELL_US;
-        self.recoveries.phase = Phase::Running { until_us };
-        self.queue.schedule(TICK_US, SimEvent::RecoveryTick);
-    }
-
     /// Returns the nodes that no disaster keeps away.
     pub(crate) fn present(&self) -> Vec<usize> {
         (0..self.nodes.len()).filter(|at| !self.recoveries.absent.contains(at)).collect()
@@ -164,7 +170,7 @@ impl World {
                 Phase::Running { until_us: 0 }
             }
             Phase::Settling if self.check_at_rest().is_ok() => {
-                self.counts = true;
+                self.plan.counts = true;
                 self.heal();
                 Phase::Settling
             }
@@ -237,7 +243,7 @@ impl World {
             });
             // A primary-backup shard cannot fail over before its first block.
             let needs_all = terms.record.engine.has_views()
-                && self.checkers.get(&group).is_some_and(|chain| chain.agreement.newest() == 0);
+                && self.checks.groups.get(&group).is_some_and(|chain| chain.agreement.newest() == 0);
             intact.count() < if needs_all { terms.logs.len() } else { self.survivors_needed(group) }
         })
     }
@@ -248,7 +254,8 @@ impl World {
         ensure(Promise::Liveness, lagging.is_none(), || {
             format!("node and group {lagging:?} have not caught up")
         })?;
-        let pending = self.operators.planned.as_ref().filter(|change| change.version > self.changes() + 1);
+        let pending =
+            self.load.operators.planned.as_ref().filter(|change| change.version > self.changes() + 1);
         ensure(Promise::Configuration, pending.is_none(), || format!("{pending:?} has not committed"))?;
         let changing = self.directory.shard_records().find(|it| match it.stage {
             ShardStage::Active | ShardStage::Retired => false,

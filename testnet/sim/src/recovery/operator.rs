@@ -4,6 +4,7 @@ use super::disasters::Keeps;
 use crate::checkers::{CheckResult, Failure, Promise, ensure};
 use crate::faults::SimFault;
 use crate::scenario::Epochs;
+use crate::scenario::Scenario;
 use crate::world::World;
 use witan_ledger::Store as _;
 use witan_ledger::configuration::{Certificate, SignedRecovery, Terms};
@@ -53,6 +54,17 @@ fn stalled(what: String) -> Failure {
     Failure { promise: Promise::Liveness, what }
 }
 
+impl Scenario {
+    fn step_alone(&self, reports: &[Report], group: GroupId, request: &Request) -> Result<Step, Refusal> {
+        match recover_group(reports, group, request) {
+            Err(Refusal::Unwitnessed { .. }) if self.epochs() == Some(Epochs::RecoveringUnwitnessed) => {
+                recover_group(reports, group, &Request { force: true, ..request.clone() })
+            }
+            step => step,
+        }
+    }
+}
+
 impl World {
     pub(super) fn new_outage(&mut self) -> Outage {
         for record in
@@ -60,7 +72,7 @@ impl World {
         {
             self.note(record);
         }
-        self.operators.planned = None;
+        self.load.operators.planned = None;
         Outage {
             request: Request { upgrade: self.scenario.uses_generations(), ..Request::default() },
             is_consistent: false,
@@ -77,9 +89,9 @@ impl World {
         // A leaving shard retires without a quorum, once the others have consumed its farewell.
         if let Some(plan) = outage.approved.take_if(|plan| self.directory.is_retired(plan.recovery.group)) {
             self.note(format!("group {} has retired", plan.recovery.group));
-            self.operators.planned = None;
+            self.load.operators.planned = None;
         }
-        if self.operators.planned.as_ref().is_some_and(|change| change.version > self.changes() + 1) {
+        if self.load.operators.planned.as_ref().is_some_and(|change| change.version > self.changes() + 1) {
             self.await_approval(outage);
             return Ok(false);
         }
@@ -94,16 +106,16 @@ impl World {
             return Ok(false);
         }
         outage.request.now_ms = self.queue.wall_ms();
-        let step =
-            match outage.power_cut.as_ref().map(|it| self.step_alone(&reports, it.group, &outage.request)) {
-                None => self.next_step(&reports, &outage.request),
-                Some(step @ Ok(Step::Recover(_) | Step::Upgrade)) if !outage.has_recovered => step,
-                Some(step @ Ok(Step::Wait(_))) if may_wait && !outage.has_recovered => step,
-                Some(step) => {
-                    self.end_power_cut(outage, step.err().as_ref());
-                    return Ok(false);
-                }
-            };
+        let cut = outage.power_cut.as_ref();
+        let step = match cut.map(|it| self.scenario.step_alone(&reports, it.group, &outage.request)) {
+            None => self.next_step(&reports, &outage.request),
+            Some(step @ Ok(Step::Recover(_) | Step::Upgrade)) if !outage.has_recovered => step,
+            Some(step @ Ok(Step::Wait(_))) if may_wait && !outage.has_recovered => step,
+            Some(step) => {
+                self.end_power_cut(outage, step.err().as_ref());
+                return Ok(false);
+            }
+        };
         match step {
             Ok(Step::Done) => return Ok(true),
             Ok(Step::Wait(reason)) => self.note(format!("the planner waits: {reason}")),
@@ -112,17 +124,6 @@ impl World {
             Err(refusal) => self.follow_advice(outage, &refusal)?,
         }
         Ok(false)
-    }
-
-    fn step_alone(&self, reports: &[Report], group: GroupId, request: &Request) -> Result<Step, Refusal> {
-        match recover_group(reports, group, request) {
-            Err(Refusal::Unwitnessed { .. })
-                if self.scenario.epochs() == Some(Epochs::RecoveringUnwitnessed) =>
-            {
-                recover_group(reports, group, &Request { force: true, ..request.clone() })
-            }
-            step => step,
-        }
     }
 
     /// Brings the nodes back that were only down, once the damaged shard is recovered or cannot be without them.
@@ -148,7 +149,7 @@ impl World {
         let is_overdue = self.paced_us() > outage.survey_us + APPROVAL_US;
         if is_overdue && stalled_groups(&self.survey()).contains(&GroupId::ROOT) {
             self.note("the root group does not commit the approvals".into());
-            (self.operators.planned, outage.approved) = (None, None);
+            (self.load.operators.planned, outage.approved) = (None, None);
         } else {
             self.approve_planned();
         }
@@ -184,7 +185,7 @@ impl World {
     }
 
     fn approve(&mut self, action: Action) {
-        self.operators.planned =
+        self.load.operators.planned =
             Some(Change { version: self.changes() + 2, kind: ChangeKind::Action(action) });
         self.approve_planned();
     }
@@ -192,7 +193,7 @@ impl World {
     fn enact(&mut self, outage: &mut Outage, plan: Box<RecoveryPlan>) -> CheckResult {
         let (Recovery { group, height, .. }, generation) = (&plan.recovery, plan.generation.unwrap_or(0));
         let protocol = self.directory.roster().protocol.max(plan.action.protocol());
-        let terms = self.describe_terms(&Terms::of_recovery(&plan.recovery, protocol));
+        let terms = self.identities.describe_terms(&Terms::of_recovery(&plan.recovery, protocol));
         self.note(format!(
             "operators recover group {group} from block {height}: {terms}, generation {generation}"
         ));

@@ -1,7 +1,10 @@
 //! The reports that operators collect from the nodes for the planner, and its quorum guard.
 
+use crate::host::node::Nodes;
 use crate::scenario::Epochs;
+use crate::scenario::Scenario;
 use crate::world::World;
+use crate::world::queue::EventQueue;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -12,41 +15,28 @@ use witan_planner::{Local, Refusal, ReplicaReport, Report, review};
 use witan_replica::{GroupStatus, Now};
 use witan_types::{Action, GroupId, Key, NEWEST_PROTOCOL};
 
-impl World {
+impl Nodes {
     /// A replica's status at the present time, on which its count of voters depends.
-    pub(super) fn current_status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
-        let process = self.nodes.get(at)?.process.as_ref()?;
-        let tick = Tick(Duration::from_micros(self.queue.now_us() - process.started_us));
-        Some(process.host.group(group)?.status(Now { tick, wall_ms: self.queue.wall_ms() }))
+    pub(super) fn current_status(
+        &self,
+        queue: &EventQueue,
+        at: usize,
+        group: GroupId,
+    ) -> Option<GroupStatus> {
+        let process = self.get(at)?.process.as_ref()?;
+        let tick = Tick(Duration::from_micros(queue.now_us() - process.started_us));
+        Some(process.host.group(group)?.status(Now { tick, wall_ms: queue.wall_ms() }))
     }
 
-    /// The reports of all nodes that respond.
-    pub(super) fn survey(&self) -> Vec<Report> {
-        (0..self.nodes.len())
-            .filter(|at| !self.faults.is_paused(*at))
-            .filter_map(|at| self.node_report(at))
-            .collect()
-    }
-
-    fn node_report(&self, at: usize) -> Option<Report> {
-        let (root, directory) = (self.current_status(at, GroupId::ROOT)?, self.directory_of(at));
-        let peers: Vec<_> =
-            self.connected_peers(at).into_iter().map(|it| (it, Some(NEWEST_PROTOCOL))).collect();
-        let replica = |(group, _)| Some((group, self.replica_report(at, group, &directory)?));
-        Some(Report::new(Local {
-            name: format!("node {at}"),
-            node: self.identities.id(at)?,
-            now_ms: self.queue.wall_ms().saturating_add_signed(self.nodes.get(at)?.skew_ms),
-            version: reading::configuration(&self.nodes.disk(at, GroupId::ROOT)?.store)?.version,
-            directory: &directory,
-            root: &root,
-            peers: &peers,
-            replicas: directory.groups().filter_map(replica).collect(),
-        }))
-    }
-
-    fn replica_report(&self, at: usize, group: GroupId, directory: &Directory) -> Option<ReplicaReport> {
-        let (status, store) = (self.current_status(at, group)?, &self.nodes.disk(at, group)?.store);
+    fn replica_report(
+        &self,
+        queue: &EventQueue,
+        scenario: &Scenario,
+        at: usize,
+        group: GroupId,
+        directory: &Directory,
+    ) -> Option<ReplicaReport> {
+        let (status, store) = (self.current_status(queue, at, group)?, &self.disk(at, group)?.store);
         let (sealed, mut records) = (store.sealed_tip(), BTreeMap::new());
         let is_tip = store.tip() == Some(sealed);
         if !is_tip {
@@ -57,10 +47,40 @@ impl World {
         }
         let record = |key: &Key| if is_tip { store.entry(key) } else { records.get(key).cloned() };
         let mut report = ReplicaReport::new(&status, directory, store, (sealed, &record))?;
-        if self.scenario.epochs() == Some(Epochs::RecoveringAnyCut) {
+        if scenario.epochs() == Some(Epochs::RecoveringAnyCut) {
             report.channels.clear();
         }
         Some(report)
+    }
+}
+
+impl World {
+    /// The reports of all nodes that respond.
+    pub(super) fn survey(&self) -> Vec<Report> {
+        (0..self.nodes.len())
+            .filter(|at| !self.faults.is_paused(*at))
+            .filter_map(|at| self.node_report(at))
+            .collect()
+    }
+
+    fn node_report(&self, at: usize) -> Option<Report> {
+        let (root, directory) =
+            (self.nodes.current_status(&self.queue, at, GroupId::ROOT)?, self.directory_of(at));
+        let peers: Vec<_> =
+            self.connected_peers(at).into_iter().map(|it| (it, Some(NEWEST_PROTOCOL))).collect();
+        let replica = |(group, _)| {
+            Some((group, self.nodes.replica_report(&self.queue, &self.scenario, at, group, &directory)?))
+        };
+        Some(Report::new(Local {
+            name: format!("node {at}"),
+            node: self.identities.id(at)?,
+            now_ms: self.queue.wall_ms().saturating_add_signed(self.nodes.get(at)?.skew_ms),
+            version: reading::configuration(&self.nodes.disk(at, GroupId::ROOT)?.store)?.version,
+            directory: &directory,
+            root: &root,
+            peers: &peers,
+            replicas: directory.groups().filter_map(replica).collect(),
+        }))
     }
 
     /// Whether an action changes the roster and passes the quorum guard. Operators often accept a lower fault tolerance.

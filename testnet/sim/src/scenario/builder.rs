@@ -44,7 +44,7 @@ impl Scenario {
     /// Sets the number of shards.
     #[must_use]
     pub fn sharded(self, shards: u32) -> Scenario {
-        Scenario { shards, ..self }
+        Scenario { shards, ..self }.seated()
     }
 
     /// Enables the root group, whose operators change the parameters.
@@ -109,7 +109,7 @@ impl Scenario {
         Scenario { shards: u32::try_from(members.len()).unwrap_or(u32::MAX), members, ..self }
     }
 
-    /// Assigns these engines to the current shards, round-robin.
+    /// Assigns these engines to the current shards, round-robin. Set the shard count first.
     #[must_use]
     pub fn mixed(self, engines: &[EngineKind]) -> Scenario {
         let engines = self.groups().zip(engines.iter().copied().cycle()).collect();
@@ -149,7 +149,7 @@ impl Scenario {
     /// Ensures epoch changes and at least two shards.
     fn across_shards(self) -> Scenario {
         let scenario = if self.has_epochs() { self } else { self.with_epochs() };
-        Scenario { shards: scenario.shards.max(2), ..scenario }
+        if scenario.shards < 2 { scenario.sharded(2) } else { scenario }
     }
 
     /// Adds the root group and epochs if a shard needs a view service.
@@ -164,6 +164,8 @@ impl Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Costs, Hardware, Offered, Prospect};
+    use std::time::Duration;
 
     const BUILDERS: [fn(Scenario) -> Scenario; 11] = [
         |it| it.sharded(3),
@@ -190,6 +192,20 @@ mod tests {
             for (at, last) in BUILDERS.iter().enumerate() {
                 assert_eq!(format!("{:?}", last(build(subset))), format!("{:?}", build(subset | (1 << at))));
             }
+        }
+    }
+
+    #[test]
+    fn a_prediction_seats_shards_that_are_added_later() {
+        let costs = Costs { transaction: 1, message: 1 };
+        let hardware = Hardware { machines: 1, cores: 1, regions: 1, costs };
+        let prospect =
+            Prospect { hardware, members: Some(2), offered: Offered::OneByOne, lasts: Duration::ZERO };
+        let foretold = |it: Scenario| it.foretold(prospect.clone());
+        for builder in BUILDERS {
+            let (first, last) =
+                (builder(foretold(Scenario::of(1, 4))), foretold(builder(Scenario::of(1, 4))));
+            assert_eq!(first.members, last.members);
         }
     }
 

@@ -4,6 +4,7 @@ use crate::faults::SimFault;
 use crate::faults::crash_points::PipelineCrash;
 use crate::faults::pruning::RetentionFault;
 use crate::faults::timetable::Timetable;
+use crate::random::Random;
 use crate::report::Beside;
 use crate::report::trace::TraceEvent;
 use crate::scenario::shape::Shape;
@@ -13,6 +14,7 @@ use crate::workload::operators;
 use crate::workload::overload::{self, Overload};
 use crate::workload::prediction::Prospect;
 use crate::workload::reads;
+use crate::world::queue::EventQueue;
 use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -170,6 +172,14 @@ impl StallWatch {
     }
 }
 
+impl EventQueue {
+    /// Crashes all nodes soon, while the block that has just executed is written, sealed or relayed.
+    pub(crate) fn schedule_power_failure(&mut self, random: &mut Random) {
+        let after_us = random.below(30_000);
+        self.schedule(after_us, SimEvent::PlanStep);
+    }
+}
+
 impl World {
     /// Schedules the plan's initial events.
     pub(crate) fn begin_plan(&mut self) {
@@ -211,10 +221,10 @@ impl World {
                     self.queue.schedule(reads::FIRST_US, SimEvent::ReadTick);
                 }
                 if self.scenario.recovers() {
-                    self.begin_recoveries();
+                    self.recoveries.begin_recoveries(&self.scenario, &mut self.queue, &mut self.random);
                 }
                 if self.scenario.prunes() {
-                    self.begin_pruning();
+                    self.queue.begin_pruning(&self.scenario, &mut self.random);
                 }
                 if self.scenario.shape().is_some() {
                     self.queue.schedule(1_000_000, SimEvent::MirrorTick);
@@ -243,10 +253,10 @@ impl World {
             }
             Plan::Timetable(timetable) => {
                 let timetable = Arc::clone(timetable);
-                self.begin_timetable(&timetable);
+                self.queue.begin_timetable(&timetable);
             }
             Plan::Overload(_) => self.queue.schedule(overload::DISTURBS_AT, SimEvent::PlanStep),
-            Plan::Prospect(prospect) => self.begin_prediction(prospect.lasts),
+            Plan::Prospect(prospect) => self.queue.begin_prediction(prospect.lasts),
             Plan::Flood(_) => {
                 self.queue.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
                 self.queue.schedule(flood::HEALS_AT, SimEvent::Heal);
@@ -273,9 +283,10 @@ impl World {
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::StopCoordinator { .. } => {
-                (self.tally.crossings, self.clients.is_three_phase) = (0, self.scenario.has_three_phase());
+                (self.tally.crossings, self.load.clients.is_three_phase) =
+                    (0, self.scenario.has_three_phase());
                 self.submit_everywhere();
-                self.clients.is_three_phase = false;
+                self.load.clients.is_three_phase = false;
             }
             Plan::CrashInPipeline(_) => self.fill_pipeline(),
             Plan::Stall(group) => {
@@ -285,16 +296,10 @@ impl World {
         }
     }
 
-    /// Crashes all nodes soon, while the block that has just executed is written, sealed or relayed.
-    pub(crate) fn schedule_power_failure(&mut self) {
-        let after_us = self.random.below(30_000);
-        self.queue.schedule(after_us, SimEvent::PlanStep);
-    }
-
     /// Submits one transaction that spans all shards to every node of its coordinating group.
     fn submit_everywhere(&mut self) {
         let wall_ms = self.queue.wall_ms();
-        let Some(transaction) = self.clients.spanning(wall_ms) else { return };
+        let Some(transaction) = self.load.clients.spanning(wall_ms) else { return };
         self.record(&transaction);
         let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
         for at in self.nodes.hosts_of(group) {

@@ -7,7 +7,7 @@ use crate::checkers::contracts::bank::{Book, HOLDERS, code, input};
 use crate::checkers::contracts::books;
 use crate::random::Random;
 use crate::scenario::{GROUP, Scenario};
-use crate::world::World;
+use crate::world::{Workloads, World};
 use witan_ledger::{Store as _, first_owner, slot_of};
 use witan_types::contract::{MAX_FUEL, address, descriptor_key, event_count_key};
 use witan_types::{Account, Check, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction};
@@ -163,7 +163,7 @@ impl World {
     /// Generates a transaction on contracts. Clients mostly deploy those that no node has stored.
     pub(crate) fn contract_transaction(&mut self) -> Option<SignedTransaction> {
         let wall_ms = self.queue.wall_ms();
-        let World { nodes, clients, random, .. } = self;
+        let World { nodes, load: Workloads { clients, .. }, random, .. } = self;
         let is_deployed = |contract: &Account| {
             let (key, mut hosted) =
                 (descriptor_key(contract), nodes.iter().flat_map(|node| node.groups.values()));

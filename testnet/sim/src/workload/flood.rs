@@ -93,7 +93,7 @@ impl World {
             (1..=PUTS).for_each(|put| self.queue.schedule(put * PUT_EVERY, SimEvent::PlanStep));
         } else {
             let (now_us, wall_ms) = (self.queue.now_us(), self.queue.wall_ms());
-            let Some(put) = self.clients.put(&mut self.random, wall_ms, GROUP) else { return };
+            let Some(put) = self.load.clients.put(&mut self.random, wall_ms, GROUP) else { return };
             self.checkers(GROUP).fairness.submitted(put.id(), now_us);
             self.schedule_replica(0, at, GROUP, ReplicaEvent::Submit(put.into()));
         }

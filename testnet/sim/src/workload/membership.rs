@@ -83,13 +83,13 @@ impl World {
             1 => Action::RemoveValidator { place, evidence: Hash([0; 32]) },
             2 => Action::ReplaceValidator { place, validator: self.draw_spare()? },
             3 => {
-                let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+                let at = self.honest_index(&member.validator.node)?;
                 let validator = self.scenario.validator(at, self.random.index(KEYS_PER_NODE));
                 Action::ReplaceValidator { place, validator }
             }
             4 => {
                 let may_join = |it: &&Member| {
-                    self.identities.index_of(&it.validator.node).is_some_and(|at| self.is_honest(at))
+                    self.honest_index(&it.validator.node).is_some()
                         || roster.members(shard).any(|current| current == *it)
                 };
                 let mut places: Vec<_> =

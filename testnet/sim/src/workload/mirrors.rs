@@ -100,7 +100,7 @@ impl World {
         self.queue.schedule(TICK_US, SimEvent::MirrorTick);
         // A recovery may abandon their positions.
         if self.recoveries.is_recovering() {
-            self.mirrors = Mirrors::default();
+            self.load.mirrors = Mirrors::default();
             return;
         }
         if self.random.chance(SCAN_PERCENT) {
@@ -108,17 +108,17 @@ impl World {
                 (self.random.index(self.nodes.len()), Subject::Range { start: Key(vec![1]), end: None });
             if !self.faults.is_paused(at) {
                 let id = self.with_host(at, |host, now| host.read(now, all));
-                self.mirrors.scans.extend(id.map(|id| (at, id)));
+                self.load.mirrors.scans.extend(id.map(|id| (at, id)));
             }
         }
-        let mut mirrors = std::mem::take(&mut self.mirrors.mirrors);
+        let mut mirrors = std::mem::take(&mut self.load.mirrors.mirrors);
         for mirror in &mut mirrors {
             let at = self.random.index(self.nodes.len());
             if self.random.chance(mirror.diligence) {
                 self.resume_mirror(mirror, at);
             }
         }
-        self.mirrors.mirrors = mirrors;
+        self.load.mirrors.mirrors = mirrors;
     }
 
     /// Returns whether the mirror has all that the node has.
@@ -126,14 +126,14 @@ impl World {
         let Some(node) = self.followed(at) else { return false };
         let mut count = 0;
         let verdict = mirror.resume(&node, &Chains::of(self), &mut count);
-        self.reads.counts.mirrored_changes += count;
+        self.load.reads.counts.mirrored_changes += count;
         self.record_result(verdict);
         node.is_exhausted(&mirror.positions) && node.subscribe(&mirror.positions, |_, _| {}).is_some()
     }
 
     /// Starts a mirror with the entries at a cut's blocks. Half of them have the scanning node add the markers.
     pub(crate) fn on_scan(&mut self, at: usize, id: u64, cut: Result<Cut, NoCut>) {
-        let (true, Ok(cut), Some(node)) = (self.mirrors.scans.remove(&(at, id)), cut, self.followed(at))
+        let (true, Ok(cut), Some(node)) = (self.load.mirrors.scans.remove(&(at, id)), cut, self.followed(at))
         else {
             return;
         };
@@ -154,19 +154,19 @@ impl World {
                 mirror.write(key, entry.as_ref());
             }
         }
-        self.reads.counts.scans += 1;
-        if self.mirrors.mirrors.len() == MAX_MIRRORS {
-            self.mirrors.mirrors.swap_remove(self.random.index(MAX_MIRRORS));
+        self.load.reads.counts.scans += 1;
+        if self.load.mirrors.mirrors.len() == MAX_MIRRORS {
+            self.load.mirrors.mirrors.swap_remove(self.random.index(MAX_MIRRORS));
         }
-        self.mirrors.mirrors.push(mirror);
+        self.load.mirrors.mirrors.push(mirror);
     }
 
     /// Compares each mirror that some node can bring up to date with the final state.
     pub(crate) fn check_mirrors_at_rest(&mut self) {
-        for mut mirror in std::mem::take(&mut self.mirrors.mirrors) {
+        for mut mirror in std::mem::take(&mut self.load.mirrors.mirrors) {
             if (0..self.nodes.len()).any(|at| self.resume_mirror(&mut mirror, at)) {
-                self.reads.counts.compared_mirrors += 1;
-                let state: BTreeMap<&Key, &Entry> = self.ownership.entries().collect();
+                self.load.reads.counts.compared_mirrors += 1;
+                let state: BTreeMap<&Key, &Entry> = self.checks.ownership.entries().collect();
                 let mut keys = state.keys().copied().chain(mirror.copy.keys());
                 let wrong = keys.find(|key| state.get(key).copied() != mirror.copy.get(key));
                 self.record_result(ensure(Promise::Serializability, wrong.is_none(), || {

@@ -42,7 +42,7 @@ impl World {
         } else if self.random.chance(4) {
             let active: Vec<u32> = directory.active_moves().map(|record| record.plan.id).collect();
             Action::CancelMove { id: self.random.pick(&active)? }
-        } else if self.awaits_retirement() && self.random.chance(97) {
+        } else if self.scenario.awaits_retirement(&self.directory) && self.random.chance(97) {
             return None;
         } else {
             let first = u16::try_from(self.random.below(SLOTS.into())).ok()?;
@@ -58,13 +58,13 @@ impl World {
 
     /// Remembers a new transaction, and often submits an earlier one again.
     pub(crate) fn resubmit_after(&mut self, transaction: IdentifiedTransaction) {
-        if self.moves.recent.len() == REMEMBERED {
-            self.moves.recent.pop_front();
+        if self.load.moves.recent.len() == REMEMBERED {
+            self.load.moves.recent.pop_front();
         }
-        self.moves.recent.push_back(transaction);
-        let earlier = self.moves.recent.get(self.random.index(self.moves.recent.len())).cloned();
+        self.load.moves.recent.push_back(transaction);
+        let earlier = self.load.moves.recent.get(self.random.index(self.load.moves.recent.len())).cloned();
         if let Some(earlier) = earlier.filter(|_| self.random.chance(60)) {
-            self.moves.resubmitted += 1;
+            self.load.moves.resubmitted += 1;
             self.submit_to_owner(earlier);
         }
     }
@@ -73,22 +73,23 @@ impl World {
     pub(crate) fn count_move_step(&mut self, commit: &BlockCommit) {
         let is_step = |key| matches!(Record::of(key), Some(Record::Transfer(_) | Record::Move(_)));
         if commit.changes.iter().any(|(key, _)| is_step(key)) {
-            self.moves.steps += 1;
-            if matches!(*self.scenario.inner_plan(), Plan::CrashInMove { step } if step == self.moves.steps) {
-                self.schedule_power_failure();
+            self.load.moves.steps += 1;
+            if matches!(*self.scenario.inner_plan(), Plan::CrashInMove { step } if step == self.load.moves.steps)
+            {
+                self.queue.schedule_power_failure(&mut self.random);
             }
         }
     }
 
     pub(crate) fn move_counts(&self) -> MoveCounts {
         let count = |stage| self.directory.moves().filter(|record| record.stage == stage).count() as u64;
-        let MoveWorkload { resubmitted, steps, .. } = self.moves;
+        let MoveWorkload { resubmitted, steps, .. } = self.load.moves;
         MoveCounts {
             done: count(MoveStage::Done),
             cancelled: count(MoveStage::Cancelled),
             resubmitted,
             steps,
-            added_shards: self.added_shards().into(),
+            added_shards: self.scenario.added_shards(&self.directory).into(),
             retired_shards: self.directory.retired().count() as u64,
         }
     }

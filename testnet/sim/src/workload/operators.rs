@@ -93,28 +93,28 @@ impl World {
     pub(crate) fn require_change(&mut self) {
         let version = self.newest_configuration().map(|configuration| configuration.version);
         // Approvals of the planned change may still be on their way.
-        let version = version.max(self.operators.planned.as_ref().map(|change| change.version));
-        self.operators.target = version.map(|version| version.saturating_add(1));
+        let version = version.max(self.load.operators.planned.as_ref().map(|change| change.version));
+        self.load.operators.target = version.map(|version| version.saturating_add(1));
     }
 
     /// Draws the change that follows the planned one.
     pub(crate) fn plan_change(&mut self) {
-        let version = self.operators.planned.as_ref().map_or(1, |change| change.version) + 1;
-        self.operators.planned = Some(match self.draw_action() {
+        let version = self.load.operators.planned.as_ref().map_or(1, |change| change.version) + 1;
+        self.load.operators.planned = Some(match self.draw_action() {
             Some(action) => Change { version, kind: ChangeKind::Action(action) },
-            None => self.operators.change(version, 0),
+            None => self.load.operators.change(version, 0),
         });
     }
 
     /// Forgets the planned change, whose version a recovery has taken or undone.
     pub(crate) fn drop_plan(&mut self) {
-        self.operators.planned = Some(self.operators.change(self.changes() + 1, 0));
+        self.load.operators.planned = Some(self.load.operators.change(self.changes() + 1, 0));
     }
 
     /// Submits every operator's approval of the planned change.
     pub(crate) fn approve_planned(&mut self) {
-        if let Some(change) = self.operators.planned.clone() {
-            self.submit_approvals(&change, 0..self.operators.keys.len());
+        if let Some(change) = self.load.operators.planned.clone() {
+            self.submit_approvals(&change, 0..self.load.operators.keys.len());
         }
     }
 
@@ -124,7 +124,7 @@ impl World {
         if is_random && self.queue.now_us() < FIRST && self.scenario.seed % 4 < 2 {
             return;
         }
-        let planned = self.operators.planned.as_ref();
+        let planned = self.load.operators.planned.as_ref();
         if planned.is_some_and(|change| change.version <= version) {
             let awaits_move = self.scenario.is_crash_sweep() && !self.directory.has_moves();
             if !(is_random || awaits_move) || self.progress.is_settling() {
@@ -132,10 +132,11 @@ impl World {
             }
             self.plan_change();
         } else if let Some(Change { kind: ChangeKind::Action(action), .. }) = planned
-            && (self.directory.check_moves(action).is_err() || self.is_outdated(action))
+            && (self.directory.check_moves(action).is_err()
+                || self.scenario.is_outdated(&self.directory, action))
         {
             // A move has advanced, so the root group would refuse the plan.
-            self.operators.planned = Some(self.operators.change(version + 1, 0));
+            self.load.operators.planned = Some(self.load.operators.change(version + 1, 0));
         }
         self.approve_planned();
     }
@@ -143,7 +144,9 @@ impl World {
     fn submit_approvals(&mut self, change: &Change, operators: std::ops::Range<usize>) {
         let wall_ms = self.queue.wall_ms();
         for index in operators {
-            let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
+            let Some(approval) = self.load.operators.approval(index, change.clone(), wall_ms) else {
+                continue;
+            };
             let present = self.present();
             let Some(at) = self.random.pick(&present) else { return };
             self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
@@ -154,32 +157,32 @@ impl World {
     /// operators approve the same change until it commits.
     pub(crate) fn operator_tick(&mut self) {
         let newest = self.newest_configuration().map(|configuration| configuration.version);
-        if newest.is_some() && self.operators.target.is_some_and(|target| newest >= Some(target)) {
+        if newest.is_some() && self.load.operators.target.is_some_and(|target| newest >= Some(target)) {
             return;
         }
         self.follow_ageing();
         let pause = if !self.progress.has_begun() { *PAUSE.start() } else { self.random.within(PAUSE) };
         self.queue.schedule(pause, SimEvent::OperatorTick);
         let Some(version) = newest.filter(|_| !self.recoveries.is_recovering()) else { return };
-        if self.scenario.has_epochs() && self.operators.target.is_none() {
+        if self.scenario.has_epochs() && self.load.operators.target.is_none() {
             return self.pursue_plan(version);
         }
-        let count = self.operators.keys.len();
-        let (choice, places) = match self.operators.target {
+        let count = self.load.operators.keys.len();
+        let (choice, places) = match self.load.operators.target {
             Some(_) => (0, 0..count),
             None => {
                 let index = self.random.index(count);
                 (self.random.below(2), index..index.saturating_add(1))
             }
         };
-        let change = self.operators.change(version.saturating_add(1), choice);
+        let change = self.load.operators.change(version.saturating_add(1), choice);
         self.submit_approvals(&change, places);
     }
 
     /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
     /// latest parameters.
     pub(crate) fn check_configuration(&self) -> Result<(), Failure> {
-        let Some(target) = self.operators.target else {
+        let Some(target) = self.load.operators.target else {
             return if self.scenario.epochs() == Some(Epochs::Failover) {
                 self.check_epochs_settled()
             } else {

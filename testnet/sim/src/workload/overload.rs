@@ -94,7 +94,7 @@ impl World {
             Disturbance::Shortage { percent, seconds } if second < seconds => {
                 let stolen_ns = overload.hardware.cores * percent * 10_000_000;
                 for machine in 0..overload.hardware.machines {
-                    self.machines.occupy(self.queue.now_us(), machine, stolen_ns);
+                    self.net.machines.occupy(self.queue.now_us(), machine, stolen_ns);
                 }
                 if second == 0 {
                     self.submit_put(0, 1);
@@ -112,7 +112,7 @@ impl World {
                 others.into_iter().take(puts).for_each(|at| self.submit_put(at, VALUE_BYTES));
             }
         }
-        self.overload.ended_us = Some(self.queue.now_us());
+        self.plan.overload.ended_us = Some(self.queue.now_us());
     }
 
     fn submit_put(&mut self, at: usize, bytes: usize) {
@@ -122,7 +122,7 @@ impl World {
         let expiry_ms = self.queue.wall_ms() + self.genesis.parameters.max_tx_lifetime_ms * 3 / 4;
         let signed = sign(self.genesis.chain(), &key.under(self.scenario.scheme), salt, expiry_ms, vec![put]);
         let transaction = IdentifiedTransaction::from(signed);
-        self.overload.pending.insert(transaction.id());
+        self.plan.overload.pending.insert(transaction.id());
         self.schedule_replica(0, at, GROUP, ReplicaEvent::Submit(transaction));
     }
 
@@ -137,19 +137,21 @@ impl World {
         let (observer, now) = (self.scenario.nodes / 2, self.clocks(self.scenario.nodes / 2));
         if let Some(status) = self.nodes.node(observer).replica(GROUP).map(|replica| replica.status(now)) {
             let timeouts = status.consensus.map_or(0, |engine| engine.consecutive_timeouts);
-            self.overload.report.timeouts = self.overload.report.timeouts.max(timeouts);
+            self.plan.overload.report.timeouts = self.plan.overload.report.timeouts.max(timeouts);
             let offset = status.clocks_ahead_ms.iter().map(|(_, ms)| ms.unsigned_abs()).max().unwrap_or(0);
             self.record_result(ensure(Promise::Innocence, offset <= MAX_OFFSET_MS, || {
                 format!("a node reports a clock offset of {offset} ms, but all clocks are exact")
             }));
         }
-        let Some(waited_us) = self.overload.ended_us.map(|ended| self.queue.now_us() - ended) else { return };
-        if self.overload.pending.is_empty() {
-            self.overload.report.recovered_after_ms = Some(waited_us / 1_000);
-            self.counts = true;
+        let Some(waited_us) = self.plan.overload.ended_us.map(|ended| self.queue.now_us() - ended) else {
+            return;
+        };
+        if self.plan.overload.pending.is_empty() {
+            self.plan.overload.report.recovered_after_ms = Some(waited_us / 1_000);
+            self.plan.counts = true;
             return self.heal();
         }
-        let pending = self.overload.pending.len();
+        let pending = self.plan.overload.pending.len();
         self.record_result(ensure(Promise::Liveness, waited_us < micros(Overload::DEADLINE), || {
             format!(
                 "{pending} transactions have not committed {:?} after the disturbance",

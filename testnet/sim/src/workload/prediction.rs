@@ -4,6 +4,7 @@
 use crate::host::hardware::{Hardware, Usage};
 use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
+use crate::world::queue::EventQueue;
 use crate::world::{CHECK_INTERVAL_US, ReplicaEvent, SimEvent, World};
 use hdrhistogram::Histogram;
 use serde::Serialize;
@@ -67,18 +68,22 @@ impl Scenario {
     /// Turns the scenario into a fault-free performance prediction.
     #[must_use]
     pub fn foretold(self, prospect: Prospect) -> Scenario {
+        let scenario = self.planned(Plan::Prospect(prospect));
+        Scenario { members: BTreeMap::new(), followers: 0, scheme: Scheme::StandIn, ..scenario }.seated()
+    }
+
+    /// Spreads the shards over the validators, if a prediction limits their size.
+    pub(crate) fn seated(self) -> Scenario {
+        let Some(count) = self.prospect().and_then(|it| it.members) else { return self };
         let nodes = u32::try_from(self.nodes).unwrap_or(u32::MAX).max(1);
-        let members_of = |group: GroupId, count: u16| {
+        let members_of = |group: GroupId| {
             let first = (group.0 - 1).saturating_mul(count.into()) % nodes;
             let places = (first..).take(count.into()).map(|index| index % nodes);
             let mut places: Vec<u16> = places.filter_map(|index| u16::try_from(index).ok()).collect();
             places.sort_unstable();
             (group, places)
         };
-        let members =
-            prospect.members.map(|count| self.groups().map(|group| members_of(group, count)).collect());
-        let (members, plan) = (members.unwrap_or_default(), Plan::Prospect(prospect));
-        Scenario { members, followers: 0, scheme: Scheme::StandIn, ..self.planned(plan) }
+        Scenario { members: self.groups().map(members_of).collect(), ..self }
     }
 
     fn prospect(&self) -> Option<&Prospect> {
@@ -185,13 +190,15 @@ impl fmt::Display for Prediction {
     }
 }
 
-impl World {
+impl EventQueue {
     pub(crate) fn begin_prediction(&mut self, lasts: Duration) {
-        self.queue.schedule(BEGINS, SimEvent::ClientTick);
-        self.queue.schedule(BEGINS + WARM_UP, SimEvent::PlanStep);
-        self.queue.schedule(BEGINS + WARM_UP + micros(lasts), SimEvent::Heal);
+        self.schedule(BEGINS, SimEvent::ClientTick);
+        self.schedule(BEGINS + WARM_UP, SimEvent::PlanStep);
+        self.schedule(BEGINS + WARM_UP + micros(lasts), SimEvent::Heal);
     }
+}
 
+impl World {
     /// Starts the closed loop, or makes the next open-loop submission.
     pub(crate) fn offer(&mut self, offered: Offered) {
         let groups: Vec<GroupId> = self.scenario.groups().collect();
@@ -205,7 +212,7 @@ impl World {
             Offered::Rate(rate) => {
                 let at_once = (rate / SUBMISSIONS_PER_SECOND).clamp(1, MAX_SUBMISSION);
                 self.queue.schedule(at_once * 1_000_000 / rate.max(1), SimEvent::ClientTick);
-                if let Some(group) = groups.get(self.meter.count % groups.len().max(1)) {
+                if let Some(group) = groups.get(self.plan.meter.count % groups.len().max(1)) {
                     self.submit_load(*group, at_once);
                 }
             }
@@ -216,22 +223,22 @@ impl World {
     fn submit_load(&mut self, group: GroupId, count: u64) {
         let (hosts, groups) = (self.nodes.hosts_of(group), self.scenario.groups().count().max(1));
         let is_one_client = self.scenario.prospect().is_some_and(|it| it.offered == Offered::OneByOne);
-        let turn = if is_one_client { 0 } else { self.meter.count / groups };
-        self.meter.count += 1;
+        let turn = if is_one_client { 0 } else { self.plan.meter.count / groups };
+        self.plan.meter.count += 1;
         let Some(at) = hosts.get(turn % hosts.len().max(1)).copied() else { return };
         let (wall_ms, number, submitted_us) =
             (self.queue.wall_ms(), self.queue.next_id(), self.queue.now_us());
-        let put = |_| self.clients.put(&mut self.random, wall_ms, group);
+        let put = |_| self.load.clients.put(&mut self.random, wall_ms, group);
         let list: Vec<IdentifiedTransaction> = (0..count).filter_map(put).map(Into::into).collect();
-        self.meter.open.extend(list.iter().map(|known| (known.id(), number)));
-        self.meter.submissions.insert(number, Submission { at, group, submitted_us, left: list.len() });
+        self.plan.meter.open.extend(list.iter().map(|known| (known.id(), number)));
+        self.plan.meter.submissions.insert(number, Submission { at, group, submitted_us, left: list.len() });
         self.schedule_replica(0, at, group, ReplicaEvent::Load(list));
     }
 
     /// Records a commit notification and, in a closed loop, replaces each completed submission.
     pub(crate) fn meter_commit(&mut self, at: usize, commit: &BlockCommit) {
         let Some(offered) = self.scenario.prospect().map(|prospect| prospect.offered) else { return };
-        let ended = self.meter.committed(at, self.queue.now_us(), commit);
+        let ended = self.plan.meter.committed(at, self.queue.now_us(), commit);
         let count = match offered {
             Offered::UnderWay(_) => MAX_SUBMISSION,
             Offered::OneByOne => 1,
@@ -248,7 +255,7 @@ impl World {
             return;
         }
         for at in 0..self.nodes.len() {
-            let shortage = self.machines.shortage(self.queue.now_us(), at, CHECK_INTERVAL_US);
+            let shortage = self.net.machines.shortage(self.queue.now_us(), at, CHECK_INTERVAL_US);
             self.with_host(at, |host, now| {
                 shortage.into_iter().for_each(|waited| host.on_cpu_pressure(now.tick, waited));
                 host.update_stretch(now);
@@ -257,27 +264,27 @@ impl World {
     }
 
     fn blocks(&self) -> Height {
-        self.checkers.values().map(|chain| chain.agreement.newest()).sum()
+        self.checks.groups.values().map(|chain| chain.agreement.newest()).sum()
     }
 
     /// Ends the warm-up and starts measuring.
     pub(crate) fn begin_to_measure(&mut self) {
-        self.meter.since = Some((self.queue.now_us(), self.blocks()));
-        self.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
-        self.meter.work = Work::default();
-        self.machines.used();
+        self.plan.meter.since = Some((self.queue.now_us(), self.blocks()));
+        self.plan.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
+        self.plan.meter.work = Work::default();
+        self.net.machines.used();
     }
 
     /// Ends the measurement and computes the prediction.
     pub(crate) fn finish_prediction(&mut self) -> Option<Prediction> {
         let cores = self.scenario.prospect()?.hardware.cores.max(1);
-        let (since_us, blocks) = self.meter.since?;
+        let (since_us, blocks) = self.plan.meter.since?;
         let us = self.queue.now_us().saturating_sub(since_us).max(1);
-        let latencies = self.meter.latencies_us.take()?;
+        let latencies = self.plan.meter.latencies_us.take()?;
         let millis =
             |quantile| Duration::from_micros(latencies.value_at_quantile(quantile)).as_secs_f64() * 1e3;
         let per_second = |count: u64| count.saturating_mul(1_000_000) / us;
-        let (used, work) = (self.machines.used(), *self.meter.measured.insert(self.meter.work));
+        let (used, work) = (self.net.machines.used(), *self.plan.meter.measured.insert(self.plan.meter.work));
         let most = |of: fn(&Usage) -> u64| used.iter().map(of).max().unwrap_or(0);
         let sum = |of: fn(&Usage) -> u64| used.iter().map(of).sum::<u64>();
         let (sent, processor) = (sum(|used| used.sent), sum(|used| used.cpu_ns));

@@ -72,9 +72,9 @@ impl World {
             self.scan();
         } else {
             let keys = if self.scenario.has_contracts() && self.random.chance(contracts::PERCENT) {
-                self.clients.contracts.keys_to_read(&mut self.random)
+                self.load.clients.contracts.keys_to_read(&mut self.random)
             } else {
-                self.clients.keys_to_read(&mut self.random, self.scenario.has_moves())
+                self.load.clients.keys_to_read(&mut self.random, self.scenario.has_moves())
             };
             self.read_strictly(keys);
         }
@@ -83,7 +83,7 @@ impl World {
     /// Sometimes reads what a node has just acknowledged, which is when other nodes are most likely to lack it.
     pub(crate) fn follow_up(&mut self, commit: &BlockCommit) {
         for receipt in &commit.receipts {
-            let Some(transaction) = self.reads.checker.transaction(&receipt.id) else { continue };
+            let Some(transaction) = self.load.reads.checker.transaction(&receipt.id) else { continue };
             // Every write of a contract changes its event count.
             let contracts = transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer));
             let counts = contracts.map(|contract| event_count_key(&contract));
@@ -108,23 +108,23 @@ impl World {
 
     fn read_at(&mut self, at: usize, keys: Vec<Key>) -> Option<()> {
         let (wall_ms, number) = (self.queue.wall_ms(), self.queue.next_id());
-        let transaction = self.clients.read_of(&mut self.random, wall_ms, &keys)?;
+        let transaction = self.load.clients.read_of(&mut self.random, wall_ms, &keys)?;
         let id =
             self.with_host(at, |host, now| host.read(now, Subject::Keys(keys.iter().cloned().collect())))?;
         self.record(&transaction);
-        self.reads.checker.begin(number, keys);
+        self.load.reads.checker.begin(number, keys);
         // A node that lacks a shard always needs the transaction.
         let hosts_all = self.directory.shards().all(|shard| self.nodes.hosts(at, shard));
         let is_calm = self.queue.now_us() < CALM_US && hosts_all;
-        self.reads.pending.insert((at, id), Pending::Strict(number, transaction, is_calm));
+        self.load.reads.pending.insert((at, id), Pending::Strict(number, transaction, is_calm));
         Some(())
     }
 
     fn scan(&mut self) -> Option<()> {
-        let (at, earlier) = (self.reader()?, self.reads.checker.changes());
+        let (at, earlier) = (self.reader()?, self.load.reads.checker.changes());
         let id = self
             .with_host(at, |host, now| host.read(now, Subject::Range { start: Key(vec![1]), end: None }))?;
-        self.reads.pending.insert((at, id), Pending::Scan(earlier));
+        self.load.reads.pending.insert((at, id), Pending::Scan(earlier));
         Some(())
     }
 
@@ -140,10 +140,10 @@ impl World {
     }
 
     pub(crate) fn on_answer(&mut self, at: usize, id: u64, cut: Result<Cut, NoCut>, clock_ms: u64) {
-        let verdict = match (self.reads.pending.remove(&(at, id)), cut) {
+        let verdict = match (self.load.reads.pending.remove(&(at, id)), cut) {
             (Some(Pending::Strict(number, transaction, is_calm)), cut) => {
-                let entries = cut.ok().and_then(|cut| self.reads.entries(&cut, &transaction));
-                let counts = &mut self.reads.counts;
+                let entries = cut.ok().and_then(|cut| self.load.reads.entries(&cut, &transaction));
+                let counts = &mut self.load.reads.counts;
                 counts.calm += u64::from(is_calm);
                 counts.calm_polled += u64::from(is_calm && entries.is_some());
                 match entries {
@@ -164,8 +164,8 @@ impl World {
     }
 
     fn fall_back(&mut self, number: u64, transaction: SignedTransaction) {
-        self.reads.checker.cancel(number);
-        self.reads.counts.fallbacks += 1;
+        self.load.reads.checker.cancel(number);
+        self.load.reads.counts.fallbacks += 1;
         // All of them would keep the few keys locked throughout a fault.
         if !self.progress.is_healed() && self.random.chance(10) {
             self.submit_to_owner(transaction.into());
@@ -179,15 +179,15 @@ impl World {
         reads: Vec<Read>,
         clock_ms: u64,
     ) -> CheckResult {
-        self.reads.counts.polled += 1;
+        self.load.reads.counts.polled += 1;
         let entries: Vec<Option<Entry>> = reads.iter().map(|read| read.entry.clone()).collect();
-        self.reads.checker.end(number, &entries, clock_ms)?;
+        self.load.reads.checker.end(number, &entries, clock_ms)?;
         // The books of contracts, the history of lists and the sum of balances are checked independently.
         self.audit_read(&reads)?;
         let (outcome, expires_at_ms) =
             (TransactionOutcome::Applied { reads }, signed.transaction.expires_at_ms);
         let receipt = Receipt { id: signed.id(), expires_at_ms, index: 0, outcome, participants: Vec::new() };
-        self.recorder.complete(self.queue.now_us(), self.conservation.issued, &receipt)
+        self.checks.recorder.complete(self.queue.now_us(), self.checks.conservation.issued, &receipt)
     }
 
     fn check_scan(&mut self, at: usize, earlier: usize, cut: Cut) -> CheckResult {
@@ -198,7 +198,7 @@ impl World {
             heights.keys().map(|id| Some((*id, node?.replica(*id)?.proofs().tenure()))).collect();
         // A replica may have closed since.
         let Some(tenures) = tenures else { return Ok(()) };
-        let (checker, patches, mut rows) = (&self.reads.checker, cut.into_patches(), BTreeMap::new());
+        let (checker, patches, mut rows) = (&self.load.reads.checker, cut.into_patches(), BTreeMap::new());
         for key in checker.keys() {
             let holds = |(group, height): &(&GroupId, &Height)| match tenures.get(group) {
                 Some(Some(tenure)) => tenure.holds(slot_of(key), **height),
@@ -212,7 +212,7 @@ impl World {
             }
             rows.insert(key.clone(), entry);
         }
-        self.reads.counts.scans += 1;
+        self.load.reads.counts.scans += 1;
         checker.check_scan(&heights, earlier, &rows)?;
         self.audit(rows.iter())
     }

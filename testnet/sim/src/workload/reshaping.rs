@@ -7,6 +7,7 @@ use crate::checkers::{Promise, ensure};
 use crate::scenario::Scenario;
 use crate::scenario::shape::Shape;
 use crate::world::World;
+use witan_ledger::Directory;
 use witan_ledger::shards::ShardStage;
 use witan_types::{Action, EngineKind, GroupId, SlotAssignment};
 
@@ -21,29 +22,30 @@ impl Scenario {
     fn first_free(&self) -> GroupId {
         self.shape().map_or(GroupId::ROOT, |shape| shape.first_free)
     }
+
+    fn ageing_shards(&self, directory: &Directory) -> impl Iterator<Item = GroupId> {
+        directory.shards().filter(|it| it.0 > self.shards)
+    }
 }
 
 impl World {
-    fn ageing_shards(&self) -> impl Iterator<Item = GroupId> {
-        self.directory.shards().filter(|it| it.0 > self.scenario.shards)
-    }
-
     pub(crate) fn is_ageing(&self) -> bool {
         !self.progress.has_begun()
             && (self.directory.next_group() < self.scenario.first_free()
-                || self.ageing_shards().next().is_some())
+                || self.scenario.ageing_shards(&self.directory).next().is_some())
     }
 
     /// Starts clients and faults once the network has aged.
     pub(super) fn follow_ageing(&mut self) {
         if self.is_ageing() {
             let retired = self.directory.retired().count();
-            if retired > self.operators.aged.0 {
-                self.operators.aged = (retired, self.paced_us());
+            if retired > self.load.operators.aged.0 {
+                self.load.operators.aged = (retired, self.paced_us());
             }
-            let deadline_us = self.operators.aged.1 + AGEING_US;
+            let deadline_us = self.load.operators.aged.1 + AGEING_US;
             self.record_result(ensure(Promise::Liveness, self.paced_us() < deadline_us, || {
-                let stages: Vec<_> = self.ageing_shards().map(|it| (it, self.directory.stage(it))).collect();
+                let ageing = self.scenario.ageing_shards(&self.directory);
+                let stages: Vec<_> = ageing.map(|it| (it, self.directory.stage(it))).collect();
                 format!("added shards do not start and retire on a healthy network: {stages:?}")
             }));
         } else if !self.progress.has_begun() {
@@ -52,7 +54,8 @@ impl World {
     }
 
     pub(super) fn draw_ageing(&mut self) -> Option<Action> {
-        let (group, shards) = (self.directory.next_group(), self.ageing_shards().collect::<Vec<_>>());
+        let (group, shards) =
+            (self.directory.next_group(), self.scenario.ageing_shards(&self.directory).collect::<Vec<_>>());
         if group < self.scenario.first_free() && shards.len() < AGEING_SHARDS {
             let places = vec![self.random.pick(&self.directory.roster().validators)?.place];
             return Some(Action::AddShard { group, engine: self.random.pick(&EngineKind::ALL)?, places });

@@ -13,15 +13,15 @@ impl World {
     /// Checks the first execution of a block.
     pub(super) fn check_contract_block(&mut self, commit: &BlockCommit) -> CheckResult {
         if self.scenario.has_contracts() {
-            let writes = self.contracts.executed(commit, &self.ownership)?;
-            self.reads.checker.decided(commit, writes);
+            let writes = self.checks.contracts.executed(commit, &self.checks.ownership)?;
+            self.load.reads.checker.decided(commit, writes);
         }
         Ok(())
     }
 
     /// Audits a strict read, if it has all the books.
     pub(crate) fn audit_read(&self, reads: &[Read]) -> CheckResult {
-        let mut wanted = books::keys(&self.clients.contracts.addresses);
+        let mut wanted = books::keys(&self.load.clients.contracts.addresses);
         if !wanted.all(|key| reads.iter().any(|read| read.key == key)) {
             return Ok(());
         }
@@ -31,21 +31,22 @@ impl World {
     /// Audits a consistent view of all the books.
     pub(crate) fn audit<'a>(&self, rows: impl Iterator<Item = (&'a Key, &'a Entry)>) -> CheckResult {
         if self.scenario.has_contracts() {
-            books::audit(&self.clients.contracts.addresses, rows)
+            books::audit(&self.load.clients.contracts.addresses, rows)
         } else {
             Ok(())
         }
     }
 
     pub(super) fn check_contracts_at_rest(&self) -> CheckResult {
-        self.audit(self.ownership.entries()).and_then(|()| self.contracts.at_rest(&self.ownership))
+        self.audit(self.checks.ownership.entries())
+            .and_then(|()| self.checks.contracts.at_rest(&self.checks.ownership))
     }
 
     /// Whether a run with contracts must go on, because too few cross-shard calls have committed and survived.
     pub(crate) fn lacks_calls(&self) -> bool {
         let across = || match self.scenario.recovers() {
             true => self.recoveries.timeline.calls_across(),
-            false => self.contracts.counts.across,
+            false => self.checks.contracts.counts.across,
         };
         self.scenario.has_contracts() && across() < MIN_CALLS_ACROSS
     }

@@ -139,7 +139,7 @@ impl World {
         let message = match result {
             Ok(message) => message,
             Err(why) => {
-                let verdict = self.accountability.rejected(at, self.home(from), &why);
+                let verdict = self.checks.accountability.rejected(at, self.home(from), &why);
                 self.record_group_result(group, verdict);
                 if let Delivery::Response(id) = delivery {
                     self.with_host(at, |host, now| host.on_request_failed(now, id));

@@ -32,14 +32,14 @@ impl World {
         if self.scenario.recovers() {
             self.extend_timeline(commit);
         } else if self.scenario.has_moves() || self.scenario.has_contracts() {
-            let verdict =
-                self.ownership.executed(commit).and_then(|()| self.model.executed(commit, &self.ownership));
+            let super::Checks { ownership, model, .. } = &mut self.checks;
+            let verdict = ownership.executed(commit).and_then(|()| model.executed(commit, ownership));
             let verdict = verdict.and_then(|()| self.check_contract_block(commit));
             self.record_group_result(group, verdict);
             self.count_move_step(commit);
         }
         if self.scenario.has_three_phase() && !self.scenario.recovers() {
-            let verdict = self.endings.executed(commit);
+            let verdict = self.checks.endings.executed(commit);
             self.record_group_result(group, verdict);
         }
         let has_changed = group == GroupId::ROOT && self.learn_directory(commit);
@@ -95,7 +95,7 @@ impl World {
     /// Checks that an epoch lists only logs that their honest owners have stored.
     fn check_logs_stored(&self, terms: &Terms) -> CheckResult {
         let early = terms.seats().find_map(|(member, log)| {
-            let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+            let at = self.honest_index(&member.validator.node)?;
             (!self.nodes.get(at)?.groups.get(&terms.record.group)?.disk.has_stored(log)).then_some(at)
         });
         ensure(Promise::WriteAhead, early.is_none(), || {
@@ -124,8 +124,8 @@ impl World {
         });
         self.record_group_result(group, verdict);
         if group == GroupId::ROOT {
-            self.unsupported.insert(at, protocol);
-            let is_everywhere = self.honest().all(|at| self.unsupported.contains_key(&at));
+            self.plan.unsupported.insert(at, protocol);
+            let is_everywhere = self.honest().all(|at| self.plan.unsupported.contains_key(&at));
             self.progress.finish_if(is_everywhere);
         }
     }
@@ -133,7 +133,7 @@ impl World {
     /// Returns an honest member of an epoch whose disk lacks the log that the epoch lists.
     pub(crate) fn member_without_log(&self, terms: &Terms) -> Option<usize> {
         terms.seats().find_map(|(member, listed)| {
-            let at = self.identities.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+            let at = self.honest_index(&member.validator.node)?;
             let disk = &self.nodes.get(at)?.groups.get(&terms.record.group)?.disk;
             (disk.log_id() != Some(listed)).then_some(at)
         })
@@ -207,7 +207,7 @@ impl World {
     /// Counts the epoch changes of all groups.
     pub(crate) fn epoch_counts(&self) -> EpochCounts {
         let count = |differ: &dyn Fn(&Terms, &Terms) -> bool| {
-            self.checkers.values().map(|chain| chain.epochs.count(differ)).sum()
+            self.checks.groups.values().map(|chain| chain.epochs.count(differ)).sum()
         };
         let has_node = |terms: &Terms, member: &Member| {
             terms.seats().any(|(other, _)| other.validator.node == member.validator.node)
@@ -226,11 +226,11 @@ impl World {
             rejoins: count(&|before, after| {
                 after.seats().any(|(it, log)| before.log_of(&it.validator.key).is_some_and(|old| old != log))
             }),
-            view_changes: (self.checkers.keys())
+            view_changes: (self.checks.groups.keys())
                 .flat_map(|group| self.directory.epochs(*group))
                 .filter_map(|record| Some(self.directory.view(record.group, record.epoch)?.number - 1))
                 .sum(),
-            ..self.epoch_faults.counts
+            ..self.plan.epoch_faults.counts
         }
     }
 
@@ -238,7 +238,7 @@ impl World {
     pub(crate) fn has_left_first_epoch(&self) -> bool {
         let hosted = self.honest().filter_map(|at| self.nodes.get(at)).flat_map(|node| &node.groups);
         hosted.filter(|(group, _)| self.directory.group(**group).is_some()).all(|(group, it)| {
-            let base = self.checkers.get(group).and_then(|chain| chain.epochs.end_of_first());
+            let base = self.checks.groups.get(group).and_then(|chain| chain.epochs.end_of_first());
             base.is_some_and(|base| it.disk.durable_sealed_tip() > base)
         })
     }

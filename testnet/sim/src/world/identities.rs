@@ -2,6 +2,7 @@
 
 use crate::scenario::Scenario;
 use witan_ledger::directory::Validator;
+use witan_replica::GroupStatus;
 use witan_types::{NodeId, PublicKey, SecretKey};
 
 #[derive(Debug)]
@@ -50,5 +51,9 @@ impl Identities {
             keys.iter().position(|it| it.public() == *key).map(|number| format!("{at}.{number}"))
         });
         found.unwrap_or_default()
+    }
+
+    pub(crate) fn leader_in(&self, status: &GroupStatus) -> Option<usize> {
+        self.index_of(&status.epoch.members.get(status.consensus.as_ref()?.leader?.at())?.node)
     }
 }

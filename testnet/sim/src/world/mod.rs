@@ -3,18 +3,18 @@
 mod contracts;
 mod delivery;
 mod epochs;
-mod identities;
+pub(crate) mod identities;
 mod phases;
 mod progress;
-mod queue;
+pub(crate) mod queue;
 mod sampling;
 
-use crate::checkers::Ownership;
 use crate::checkers::contracts::ContractModel;
 use crate::checkers::group::GroupCheckers;
 use crate::checkers::model::Model;
 use crate::checkers::recorder::Recorder;
 use crate::checkers::{Accountability, CheckResult, Conservation, Failure, Locking, Order, WriteAhead};
+use crate::checkers::{Endings, Ownership};
 use crate::faults::CLOCK_ERROR_MS;
 use crate::faults::active::Faults;
 use crate::faults::byzantine::Attackers;
@@ -55,7 +55,7 @@ use witan_replica::attack::Attack;
 use witan_replica::host::NoCut;
 use witan_replica::host::inbound::Size;
 use witan_replica::{Now, Timer, WriteSeq};
-use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId};
 
 /// Interval of the periodic checks, in microseconds.
 pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
@@ -204,6 +204,61 @@ pub(crate) struct Tally {
     pub(crate) rejected_parts: u64,
 }
 
+/// The machines and the connections between them.
+#[derive(Debug)]
+pub(crate) struct Network {
+    pub(crate) delays: Delays,
+    pub(crate) machines: Machines,
+    /// The ID of each open connection, keyed by its two node indexes, lower first.
+    pub(crate) links: BTreeMap<(usize, usize), u64>,
+}
+
+/// The simulated clients and operators.
+#[derive(Debug)]
+pub(crate) struct Workloads {
+    pub(crate) clients: Clients,
+    pub(crate) client_pause_us: u64,
+    pub(crate) operators: SimOperators,
+    pub(crate) moves: MoveWorkload,
+    pub(crate) reads: ReadWorkload,
+    pub(crate) mirrors: Mirrors,
+}
+
+/// The checkers of a run.
+#[derive(Debug)]
+pub(crate) struct Checks {
+    /// The checkers of each group.
+    pub(crate) groups: BTreeMap<GroupId, GroupCheckers>,
+    pub(crate) conservation: Conservation,
+    pub(crate) recorder: Recorder,
+    pub(crate) model: Model,
+    pub(crate) contracts: ContractModel,
+    pub(crate) locking: Locking,
+    pub(crate) endings: Endings,
+    pub(crate) ownership: Ownership,
+    pub(crate) accountability: Accountability,
+}
+
+/// What the plans and mutants track during a run.
+#[derive(Debug, Default)]
+pub(crate) struct PlanState {
+    pub(crate) epoch_faults: EpochFaults,
+    /// The protocol version that each node has reported as unsupported.
+    pub(crate) unsupported: BTreeMap<usize, u32>,
+    pub(crate) stall: StallWatch,
+    pub(crate) crash_points: CrashPoints,
+    /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
+    /// `OfferOnce` mutant.
+    pub(crate) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
+    /// The observations for a scenario file's verdict.
+    pub(crate) course: Course,
+    pub(crate) meter: LoadMeter,
+    pub(crate) overload: OverloadWatch,
+    /// The result of a prediction run.
+    pub(crate) prediction: Option<Prediction>,
+    pub(crate) counts: bool,
+}
+
 /// The complete state of a run.
 #[derive(Debug)]
 pub(crate) struct World {
@@ -212,51 +267,20 @@ pub(crate) struct World {
     /// The newest directory that an honest node has executed.
     pub(crate) directory: Arc<Directory>,
     pub(crate) random: Random,
-    pub(crate) delays: Delays,
-    pub(crate) machines: Machines,
     pub(crate) queue: EventQueue,
     pub(crate) progress: Progress,
     pub(crate) tally: Tally,
     pub(crate) nodes: Nodes,
     pub(crate) identities: Identities,
     pub(crate) signers: Signers,
-    pub(crate) epoch_faults: EpochFaults,
-    /// The protocol version that each node has reported as unsupported.
-    pub(crate) unsupported: BTreeMap<usize, u32>,
     pub(crate) faults: Faults,
-    /// The ID of each open connection, keyed by its two node indexes, lower first.
-    pub(crate) links: BTreeMap<(usize, usize), u64>,
-    pub(crate) clients: Clients,
-    pub(crate) operators: SimOperators,
-    pub(crate) client_pause_us: u64,
     pub(crate) attackers: Attackers,
     pub(crate) trace: Trace,
-    /// The checkers of each group.
-    pub(crate) checkers: BTreeMap<GroupId, GroupCheckers>,
-    pub(crate) conservation: Conservation,
-    pub(crate) recorder: Recorder,
-    pub(crate) model: Model,
-    pub(crate) contracts: ContractModel,
-    pub(crate) locking: Locking,
-    pub(crate) endings: crate::checkers::Endings,
-    pub(crate) ownership: Ownership,
-    pub(crate) moves: MoveWorkload,
-    pub(crate) reads: ReadWorkload,
-    pub(crate) mirrors: Mirrors,
     pub(crate) recoveries: Recoveries,
-    pub(crate) stall: StallWatch,
-    pub(crate) crash_points: CrashPoints,
-    /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
-    /// `OfferOnce` mutant.
-    pub(crate) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
-    pub(crate) accountability: Accountability,
-    /// The observations for a scenario file's verdict.
-    pub(crate) course: Course,
-    pub(crate) meter: LoadMeter,
-    pub(crate) overload: OverloadWatch,
-    /// The result of a prediction run.
-    pub(crate) prediction: Option<Prediction>,
-    pub(crate) counts: bool,
+    pub(crate) net: Network,
+    pub(crate) load: Workloads,
+    pub(crate) checks: Checks,
+    pub(crate) plan: PlanState,
     pub(crate) violation: Option<Violation>,
 }
 
@@ -274,30 +298,30 @@ impl World {
         let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
             signers: Signers::new(&scenario, genesis.chain()),
-            accountability: Accountability::new(public, scenario.scheme, accusable(&scenario, &places)),
             attackers,
-            epoch_faults: EpochFaults::default(),
-            unsupported: BTreeMap::new(),
-            clients: Clients::new(&scenario, &genesis),
-            operators: SimOperators::new(&scenario, &genesis),
-            checkers: scenario.possible().map(chain).collect(),
-            conservation: Conservation::new(&genesis),
-            recorder: Recorder::default(),
-            model: Model::default(),
-            contracts: ContractModel::default(),
-            locking: Locking::default(),
-            endings: crate::checkers::Endings::default(),
-            ownership: Ownership::new(&genesis),
-            moves: MoveWorkload::default(),
-            reads: ReadWorkload::default(),
-            mirrors: Mirrors::default(),
+            net: Network { delays: scenario.delays(), machines: scenario.machines(), links: BTreeMap::new() },
+            load: Workloads {
+                clients: Clients::new(&scenario, &genesis),
+                client_pause_us,
+                operators: SimOperators::new(&scenario, &genesis),
+                moves: MoveWorkload::default(),
+                reads: ReadWorkload::default(),
+                mirrors: Mirrors::default(),
+            },
+            checks: Checks {
+                groups: scenario.possible().map(chain).collect(),
+                conservation: Conservation::new(&genesis),
+                recorder: Recorder::default(),
+                model: Model::default(),
+                contracts: ContractModel::default(),
+                locking: Locking::default(),
+                endings: Endings::default(),
+                ownership: Ownership::new(&genesis),
+                accountability: Accountability::new(public, scenario.scheme, accusable(&scenario, &places)),
+            },
+            plan: PlanState::default(),
             recoveries: Recoveries::new(&scenario),
-            stall: StallWatch::default(),
-            crash_points: CrashPoints::default(),
-            offered: BTreeSet::new(),
             trace: Trace::new(scenario.possible().map(|group| (group, scenario.adapter(group))).collect()),
-            delays: scenario.delays(),
-            machines: scenario.machines(),
             faults: Faults::new(scenario.all_nodes()),
             directory: Arc::new(Directory::first(&genesis)),
             queue: EventQueue::new(scenario.pace()),
@@ -308,13 +332,6 @@ impl World {
             genesis,
             random,
             nodes,
-            links: BTreeMap::new(),
-            course: Course::default(),
-            client_pause_us,
-            meter: LoadMeter::default(),
-            overload: OverloadWatch::default(),
-            prediction: None,
-            counts: false,
             violation: None,
         }
     }
@@ -334,7 +351,7 @@ impl World {
             let Some(event) = self.queue.advance() else { return };
             self.dispatch(event);
         }
-        if self.violation.is_none() && self.unsupported.is_empty() {
+        if self.violation.is_none() && self.plan.unsupported.is_empty() {
             self.final_checks();
         }
     }
@@ -361,23 +378,23 @@ impl World {
         self.directory
             .groups()
             .map(|(group, _)| group)
-            .filter(|group| self.checkers.contains_key(group))
+            .filter(|group| self.checks.groups.contains_key(group))
             .collect()
     }
 
     /// Returns a group's checkers.
     pub(crate) fn checkers(&mut self, group: GroupId) -> &mut GroupCheckers {
-        self.checkers.get_mut(&group).expect("every running group has checkers")
+        self.checks.groups.get_mut(&group).expect("every running group has checkers")
     }
 
-    /// Whether the node follows the protocol. Checkers ignore all other nodes.
-    pub(crate) fn is_honest(&self, at: usize) -> bool {
-        self.attackers.is_honest(at)
+    /// Returns a node's index if it follows the protocol. Checkers ignore all other nodes.
+    pub(crate) fn honest_index(&self, id: &NodeId) -> Option<usize> {
+        self.identities.index_of(id).filter(|at| self.attackers.is_honest(*at))
     }
 
     /// Returns the indexes of the honest nodes.
     pub(crate) fn honest(&self) -> impl Iterator<Item = usize> {
-        (0..self.nodes.len()).filter(|at| self.is_honest(*at))
+        (0..self.nodes.len()).filter(|at| self.attackers.is_honest(*at))
     }
 
     /// Returns the machine that a node runs on. Faults target machines, so they hit both twins.
@@ -407,7 +424,7 @@ impl World {
     fn dispatch(&mut self, event: SimEvent) {
         match event {
             SimEvent::Node(at, incarnation, event) => {
-                match self.machines.charge(self.queue.now_us(), self.home(at), &event) {
+                match self.net.machines.charge(self.queue.now_us(), self.home(at), &event) {
                     0 => self.dispatch(SimEvent::CpuDone(at, incarnation, event)),
                     us => self.queue.schedule(us, SimEvent::CpuDone(at, incarnation, event)),
                 }
@@ -426,8 +443,8 @@ impl World {
             SimEvent::EpochTick => self.epoch_tick(),
             SimEvent::PlanStep => self.plan_step(),
             SimEvent::Heal => {
-                self.counts = true;
-                self.prediction = self.finish_prediction();
+                self.plan.counts = true;
+                self.plan.prediction = self.finish_prediction();
                 // A chain that forked as expected cannot recover, so skip the liveness check.
                 self.progress.finish_if(self.violation.is_some());
                 if !self.progress.is_done() {

@@ -5,9 +5,11 @@ use crate::checkers::Liveness;
 use crate::faults::crash_points::Crash;
 use crate::faults::{SimFault, pruning};
 use crate::report::trace::TraceEvent;
+use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, Epochs, GROUP, LONG_LIFETIME_MS};
 use crate::workload::contracts;
+use crate::world::queue::EventQueue;
 use witan_ledger::execute::groups_of;
 use witan_types::action::THREE_PHASE_PROTOCOL;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
@@ -37,6 +39,16 @@ const LEASE_PERCENT: u64 = 30;
 const STALL_PERCENT: u64 = 30;
 const STALL_US: std::ops::RangeInclusive<u64> = 2_000_000..=4_500_000;
 
+impl EventQueue {
+    /// A drawn transaction lifetime may be shorter than the time that a group needs to resume.
+    fn schedule_probes(&mut self, scenario: &Scenario) {
+        if scenario.shape().is_some() {
+            let lifetime_ms = scenario.lifetime_ms(LONG_LIFETIME_MS);
+            self.schedule((lifetime_ms + 2_000 * scenario.pace()) * 1_000, SimEvent::Probe);
+        }
+    }
+}
+
 impl World {
     /// Returns the group that admits a transaction: the owner of its first key, or the root group.
     pub(crate) fn group_of(&self, transaction: &SignedTransaction) -> GroupId {
@@ -52,11 +64,11 @@ impl World {
             return self.offer(prospect.offered);
         }
         // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
-        let pause = self.random.within(1..=2 * self.client_pause_us);
+        let pause = self.random.within(1..=2 * self.load.client_pause_us);
         self.queue.schedule(pause, SimEvent::ClientTick);
         let wall_ms = self.queue.wall_ms();
         // Like the choice of a workload, this draws nothing in other runs.
-        self.clients.is_three_phase = self.scenario.has_three_phase()
+        self.load.clients.is_three_phase = self.scenario.has_three_phase()
             && self.directory.roster().protocol >= THREE_PHASE_PROTOCOL
             && self.random.chance(50);
         // Runs with contracts or moves have epochs too, and so reach the newest protocol version.
@@ -64,12 +76,12 @@ impl World {
             self.contract_transaction()
         } else if self.scenario.has_moves() && self.random.chance(LEASE_PERCENT) {
             // Their model takes the start of a TTL from the receipt, which a verdict does not wait for.
-            self.clients.is_three_phase = false;
-            self.clients.on_leases(&mut self.random, wall_ms)
+            self.load.clients.is_three_phase = false;
+            self.load.clients.on_leases(&mut self.random, wall_ms)
         } else {
-            self.clients.next(&mut self.random, wall_ms)
+            self.load.clients.next(&mut self.random, wall_ms)
         };
-        self.clients.is_three_phase = false;
+        self.load.clients.is_three_phase = false;
         let Some(transaction) = transaction else { return };
         self.record(&transaction);
         let transaction = IdentifiedTransaction::from(transaction);
@@ -91,26 +103,26 @@ impl World {
 
     pub(crate) fn record(&mut self, transaction: &SignedTransaction) {
         if self.scenario.recovers() {
-            let reads_all = self.clients.reads_all_balances(transaction);
+            let reads_all = self.load.clients.reads_all_balances(transaction);
             return self.recoveries.timeline.submitted(self.queue.now_us(), transaction, reads_all);
         }
         if self.scenario.reads() {
-            self.reads.checker.submitted(transaction);
+            self.load.reads.checker.submitted(transaction);
         }
-        self.model.submitted(transaction);
+        self.checks.model.submitted(transaction);
         if self.scenario.has_contracts() {
-            self.contracts.submitted(transaction);
+            self.checks.contracts.submitted(transaction);
         }
-        self.recorder.invoke(self.queue.now_us(), transaction);
-        if self.clients.reads_all_balances(transaction) {
-            self.recorder.reads_all_balances(transaction.id());
+        self.checks.recorder.invoke(self.queue.now_us(), transaction);
+        if self.load.clients.reads_all_balances(transaction) {
+            self.checks.recorder.reads_all_balances(transaction.id());
         }
     }
 
     /// Returns the height of the shard that has made the least progress.
     fn lowest_height(&self) -> Height {
         // The root group is mostly idle and produces few blocks.
-        let others = self.directory.shards().filter_map(|group| self.checkers.get(&group));
+        let others = self.directory.shards().filter_map(|group| self.checks.groups.get(&group));
         others.map(|chain| chain.agreement.newest()).min().unwrap_or(0)
     }
 
@@ -120,31 +132,32 @@ impl World {
         }
         let kinds = self.faults.counts.len();
         let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
-        self.counts =
+        self.plan.counts =
             self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS && !self.lacks_calls();
         if self.scenario.has_moves() {
-            self.counts &=
+            self.plan.counts &=
                 self.move_counts().done >= MIN_MOVES && (!self.scenario.reshards() || self.has_resharded());
         } else if self.scenario.epochs() == Some(Epochs::Failover) {
             let shards = self.scenario.groups().filter(|it| self.scenario.engine_of(*it).has_views());
             let has_backups = shards.map(|it| self.genesis.members(it).len()).any(|members| members > 1);
             // A root group of two loses its quorum with either member.
-            self.counts &= !has_backups
+            self.plan.counts &= !has_backups
                 || self.scenario.nodes < 3
                 || self.epoch_counts().view_changes >= MIN_VIEW_CHANGES;
         } else if self.scenario.has_epochs() {
-            self.counts &= self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checkers.len() as u64;
+            self.plan.counts &=
+                self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checks.groups.len() as u64;
         }
         if self.scenario.has_three_phase() {
-            let counts = self.endings.counts;
-            self.counts &= counts.precommits > 0 && counts.commit_verdicts + counts.abort_verdicts > 0;
+            let counts = self.checks.endings.counts;
+            self.plan.counts &= counts.precommits > 0 && counts.commit_verdicts + counts.abort_verdicts > 0;
         }
         let planted = !self.scenario.disks.are_durable();
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
         let least =
             if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US / divisor };
         if self.queue.now_us() >= most
-            || (self.counts && self.queue.now_us() >= least + self.scenario.calm_us())
+            || (self.plan.counts && self.queue.now_us() >= least + self.scenario.calm_us())
         {
             return if self.scenario.prunes() { self.settle() } else { self.heal() };
         }
@@ -202,7 +215,7 @@ impl World {
             };
             self.probe(group, liveness);
         }
-        self.schedule_probes();
+        self.queue.schedule_probes(&self.scenario);
     }
 
     /// Gives each honest host of a group a new transaction, which `liveness` awaits.
@@ -218,7 +231,7 @@ impl World {
                 );
             let wanted = match self.scenario.recovers() {
                 true => self.long_lived_owned_by(group, reads_all),
-                false => self.clients.long_lived(&mut self.random, wall_ms, group, reads_all),
+                false => self.load.clients.long_lived(&mut self.random, wall_ms, group, reads_all),
             };
             if let Some(transaction) = wanted {
                 liveness.submitted(transaction.id());
@@ -229,14 +242,6 @@ impl World {
         self.checkers(group).liveness = Some(liveness);
     }
 
-    /// A drawn transaction lifetime may be shorter than the time that a group needs to resume.
-    fn schedule_probes(&mut self) {
-        if self.scenario.shape().is_some() {
-            let lifetime_ms = self.scenario.lifetime_ms(LONG_LIFETIME_MS);
-            self.queue.schedule((lifetime_ms + 2_000 * self.scenario.pace()) * 1_000, SimEvent::Probe);
-        }
-    }
-
     /// Replaces the transactions that have expired. The deadline stays.
     pub(crate) fn renew_probes(&mut self) {
         for group in self.live_groups() {
@@ -244,14 +249,14 @@ impl World {
                 self.probe(group, liveness.without_transactions());
             }
         }
-        self.schedule_probes();
+        self.queue.schedule_probes(&self.scenario);
     }
 
     /// Draws a transaction that ends in `group` under the current slot map, since its hosts may not host other shards.
     fn long_lived_owned_by(&mut self, group: GroupId, reads_all: bool) -> Option<SignedTransaction> {
         let wall_ms = self.queue.wall_ms();
         self.scenario.groups().find_map(|first_owner| {
-            let drawn = self.clients.long_lived(&mut self.random, wall_ms, first_owner, reads_all)?;
+            let drawn = self.load.clients.long_lived(&mut self.random, wall_ms, first_owner, reads_all)?;
             (self.group_of(&drawn) == group).then_some(drawn)
         })
     }
@@ -282,7 +287,7 @@ impl World {
     pub(crate) fn crash(&mut self, at: usize) {
         self.trace.event(self.queue.now_us(), at, TraceEvent::Crash);
         self.tally.crashes += 1;
-        self.reads.cancel_reads(at);
+        self.load.reads.cancel_reads(at);
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.scenario.planned_crash().or(lags.then_some(Crash::Power));
         if self.scenario.has_signers()
@@ -299,12 +304,16 @@ impl World {
             let is_member = |at: &usize| self.scenario.validator_index(group, *at).is_some();
             let mut members = (0..self.nodes.len()).filter(is_member).filter_map(|at| self.nodes.get(at));
             if members.all(|node| node.process.is_none()) {
-                self.locking.excuse(group, self.queue.wall_ms());
+                self.checks.locking.excuse(group, self.queue.wall_ms());
             }
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;
-        if self.scenario.shards == 1 && !self.scenario.reshards() && self.is_honest(at) && has_ledger {
+        if self.scenario.shards == 1
+            && !self.scenario.reshards()
+            && self.attackers.is_honest(at)
+            && has_ledger
+        {
             self.check_conservation(at);
         }
     }

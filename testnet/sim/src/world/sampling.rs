@@ -41,7 +41,7 @@ impl World {
             }
         }
         let now_us = self.queue.now_us();
-        let in_time = self.checkers.values().try_for_each(|chain| chain.fairness.check_deadline(now_us));
+        let in_time = self.checks.groups.values().try_for_each(|chain| chain.fairness.check_deadline(now_us));
         self.record_result(in_time);
         if self.progress.is_healed() {
             self.check_finished();
@@ -76,7 +76,7 @@ impl World {
     fn check_finished(&mut self) {
         let (mut recovered, mut late, mut recovered_groups) = (true, Vec::new(), Vec::new());
         let live = self.live_groups();
-        for (group, chain) in self.checkers.iter().filter(|(group, _)| live.contains(group)) {
+        for (group, chain) in self.checks.groups.iter().filter(|(group, _)| live.contains(group)) {
             let (Some(liveness), Some(standings)) = (&chain.liveness, self.progress_of(*group)) else {
                 return;
             };
@@ -114,7 +114,7 @@ impl World {
     }
 
     fn is_live(&self, group: GroupId) -> bool {
-        let liveness = self.checkers.get(&group).and_then(|chain| chain.liveness.as_ref());
+        let liveness = self.checks.groups.get(&group).and_then(|chain| chain.liveness.as_ref());
         liveness
             .zip(self.progress_of(group))
             .is_some_and(|(liveness, standings)| liveness.is_reached(&standings))
@@ -138,22 +138,24 @@ impl World {
     pub(crate) fn final_checks(&mut self) {
         if self.scenario.recovers() {
             self.audit_timeline();
-            let endings = self.recoveries.timeline.endings().map(|endings| self.endings = endings);
+            let endings = self.recoveries.timeline.endings().map(|endings| self.checks.endings = endings);
             self.record_result(endings);
-            self.record_result(self.recoveries.timeline.check_atomicity(&self.genesis, &self.ownership));
+            self.record_result(
+                self.recoveries.timeline.check_atomicity(&self.genesis, &self.checks.ownership),
+            );
             self.check_mirrors_at_rest();
         }
-        let result = self.recorder.check_history();
+        let result = self.checks.recorder.check_history();
         self.record_result(result);
         if self.scenario.has_moves() {
-            self.record_result(self.ownership.at_rest(self.directory.slots()));
+            self.record_result(self.checks.ownership.at_rest(self.directory.slots()));
         }
         if self.scenario.has_contracts() {
             self.record_result(self.check_contracts_at_rest());
         }
         // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
         if matches!(*self.scenario.inner_plan(), Plan::CrashAt { .. }) {
-            let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
+            let locked = self.checks.locking.within(self.genesis.parameters.prepare_timeout_ms);
             self.record_result(locked);
         }
         let honest: Vec<usize> = self.honest().collect();
@@ -178,7 +180,7 @@ impl World {
         let anywhere = |group| self.honest().find_map(|other| of(other, group));
         let hosted = self.directory.shards().filter_map(|group| of(at, group).or_else(|| anywhere(group)));
         let stores: Vec<&dyn Store> = hosted.map(|hosted| &hosted.disk.store as &dyn Store).collect();
-        let verdict = self.conservation.on_disks(at, &stores);
+        let verdict = self.checks.conservation.on_disks(at, &stores);
         self.record_result(verdict);
     }
 
@@ -192,10 +194,10 @@ impl World {
             group_engines: self.scenario.other_engines(),
             replay: self.scenario.to_string(),
             attackers: self.scenario.attackers(),
-            accusations: self.accountability.accusations(),
-            blocks: self.checkers.values().map(|chain| chain.agreement.newest()).sum(),
-            views: self.checkers.values().map(|chain| chain.views).sum(),
-            transactions: self.checkers.values().map(|chain| chain.durability.count()).sum(),
+            accusations: self.checks.accountability.accusations(),
+            blocks: self.checks.groups.values().map(|chain| chain.agreement.newest()).sum(),
+            views: self.checks.groups.values().map(|chain| chain.views).sum(),
+            transactions: self.checks.groups.values().map(|chain| chain.durability.count()).sum(),
             batches: self.tally.batches,
             messages: self.tally.messages,
             crossings: self.tally.crossings,
@@ -203,16 +205,16 @@ impl World {
             epochs: self.epoch_counts(),
             moves: self.move_counts(),
             recoveries: self.recoveries.counts,
-            reads: self.reads.counts,
-            contracts: self.contracts.counts,
-            three_phase: self.endings.counts,
+            reads: self.load.reads.counts,
+            contracts: self.checks.contracts.counts,
+            three_phase: self.checks.endings.counts,
             signers: self.signers.counts,
-            participant_locks: self.locking.of_participants,
-            unsupported: self.unsupported.clone(),
-            across: self.recorder.across(),
-            beside_stall: self.stall.beside,
-            snapshots: self.recorder.snapshots_read,
-            longest_lock_ms: self.locking.longest_ms,
+            participant_locks: self.checks.locking.of_participants,
+            unsupported: self.plan.unsupported.clone(),
+            across: self.checks.recorder.across(),
+            beside_stall: self.plan.stall.beside,
+            snapshots: self.checks.recorder.snapshots_read,
+            longest_lock_ms: self.checks.locking.longest_ms,
             crashes: self.tally.crashes,
             pruned_blocks: self.tally.pruned_blocks,
             state_syncs: self.tally.state_syncs,
@@ -221,15 +223,15 @@ impl World {
             faults: self.faults.counts,
             virtual_ms: self.queue.now_us() / 1_000,
             well_after_ms: self.progress.recovery_ms(self.queue.now_us()),
-            counts: self.counts,
-            places: self.crash_points.places,
-            crashed: self.crash_points.crashed,
+            counts: self.plan.counts,
+            places: self.plan.crash_points.places,
+            crashed: self.plan.crash_points.crashed,
             trace: self.trace.hash(),
             violation: self.violation,
-            course: self.course,
-            prediction: self.prediction,
-            work: self.meter.measured,
-            overload: self.overload.report,
+            course: self.plan.course,
+            prediction: self.plan.prediction,
+            work: self.plan.meter.measured,
+            overload: self.plan.overload.report,
         }
     }
 }
