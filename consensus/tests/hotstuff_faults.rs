@@ -59,12 +59,13 @@ fn an_order_vote_that_forgets_its_lock_in_a_crash_forks() {
 #[test]
 fn an_order_vote_after_a_timeout_in_its_round_forks() {
     forks_only_under(PlantedFault::OrderVoteAfterTimeout, |stage| {
-        // All vote in round 1, but the votes are delayed, so all time out without a quorum certificate.
+        // All vote for block A in round 1. The votes are delayed, so all time out without a quorum certificate.
         stage.deliver(|letter| letter.is_proposal(1));
         time_out_among(stage, &[0, 1, 2, 3], 1);
-        // The block of round 2 conflicts with the block of round 1, and all vote for it.
+        // In round 2, all vote for block B, which conflicts with A.
         stage.deliver(|letter| letter.is_proposal(2));
-        // The delayed votes arrive. Mutants still cast order votes, so member 3 decides the block of round 1.
+        // The votes for A arrive. Under the mutant, members cast order votes despite their timeouts, and member 3
+        // decides A. The others then decide B.
         stage.deliver(|letter| letter.is_vote(1));
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 3);
         run_round(stage, &[0, 1, 2], 2);
@@ -74,14 +75,14 @@ fn an_order_vote_after_a_timeout_in_its_round_forks() {
 #[test]
 fn a_vote_below_what_a_timeout_certificate_reports_forks() {
     forks_only_under(PlantedFault::TimeoutMaximumIgnored, |stage| {
-        // All certify the block of round 1, and member 0 decides it.
+        // All certify block A in round 1, and member 0 decides A.
         stage.deliver(|letter| letter.is_proposal(1));
         stage.deliver(|letter| letter.is_vote(1));
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 0);
         assert_eq!(stage.decided(0).len(), 1);
         stage.lose(|_| true);
-        // Round 2 times out, and its timeout certificate reports the quorum certificate of round 1. The Byzantine
-        // leader of round 3 extends the base block instead.
+        // Round 2 times out, and its timeout certificate reports A's quorum certificate. The Byzantine leader of round
+        // 3 ignores the report, and proposes block B on A's parent.
         time_out_among(stage, &[0, 1, 2], 2);
         let tc = opening_certificate(stage);
         let (setup, base) = (stage.setup(3).clone(), crate::common::base());
@@ -98,15 +99,15 @@ fn a_vote_below_what_a_timeout_certificate_reports_forks() {
 #[test]
 fn a_timeout_that_reports_less_than_its_lock_forks() {
     forks_only_under(PlantedFault::TimeoutBelowLock, |stage| {
-        // All certify the block of round 1, and member 2 decides it.
+        // All certify block A in round 1, and member 2 decides A.
         stage.deliver(|letter| letter.is_proposal(1));
         stage.deliver(|letter| letter.is_vote(1));
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 2);
         assert_eq!(stage.decided(2).len(), 1);
         stage.lose(|_| true);
         // Rounds 2 and 3 time out. Under the mutant, timeouts report a quorum certificate below the sender's lock, so
-        // the timeout certificate of round 3 omits the decided block. The Byzantine leader of round 4 then extends the
-        // base block.
+        // the timeout certificate of round 3 omits A. The Byzantine leader of round 4 then proposes block B on A's
+        // parent.
         time_out_among(stage, &[0, 1, 3], 2);
         time_out_among(stage, &[0, 1, 3], 3);
         let tc = opening_certificate(stage);
@@ -146,18 +147,19 @@ fn opening_certificate(stage: &mut Stage) -> TimeoutCertificate {
 #[test]
 fn a_commit_across_a_gap_of_rounds_forks() {
     forks_only_under(PlantedFault::CommitAcrossGap, |stage| {
-        // Rounds 1 and 2 time out before their votes arrive. Only member 3 sees the quorum certificate of round 1.
+        // Round 1 proposes block A, and round 2 a conflicting block B. Both rounds time out before their votes arrive.
+        // Only member 3 sees A's quorum certificate.
         stage.deliver(|letter| letter.is_proposal(1));
         time_out_among(stage, &[0, 1, 2, 3], 1);
         stage.deliver(|letter| letter.is_proposal(2));
         stage.deliver(|letter| letter.is_vote(1) && letter.to == 3);
         time_out_among(stage, &[0, 1, 2, 3], 2);
-        // In round 3, member 3 extends the block of round 1, and only member 1 sees the new certificate. Rounds 1 and 3
-        // are not consecutive, so nothing may be decided.
+        // In round 3, member 3 proposes a child of A, and only member 1 sees the child's certificate. Rounds 1 and 3
+        // are not consecutive, so member 1 must not decide A.
         stage.deliver(|letter| letter.is_proposal(3));
         stage.deliver(|letter| letter.is_vote(3) && letter.to == 1);
         stage.lose(|letter| letter.is_vote(3));
-        // The delayed votes of round 2 reach member 0, which leads round 4 and extends the conflicting block.
+        // The delayed votes for B reach member 0, which leads round 4 and extends B.
         stage.deliver(|letter| letter.is_vote(2) && letter.to == 0);
         time_out_among(stage, &[0, 2, 3], 3);
         run_round(stage, &[0, 2, 3], 4);

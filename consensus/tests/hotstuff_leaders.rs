@@ -77,7 +77,7 @@ proptest! {
         let lost = lost_rounds(&after);
         prop_assert!(lost >= dead.len() as u64 && lost <= 3 * dead.len() as u64, "{lost} rounds lost");
         cluster.heal();
-        // In the worst case the member has just missed its trial, and the next is `TRIAL_TURNS` turns away.
+        // A skipped member is tried as leader once in `TRIAL_TURNS` turns, and may have just missed such a trial.
         advance(&mut cluster, (TRIAL_TURNS + 2) * size as u64);
         advance(&mut cluster, 4 * size as u64);
         let back = newest(&cluster, 4 * size);

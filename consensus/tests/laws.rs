@@ -95,8 +95,9 @@ fn primary_backup() -> Subject<PrimaryBackup> {
     Subject { commitments, ..Subject::default() }
 }
 
-/// Checks that strict reads miss no decided block despite loss, delay and crashes. Also checks that every mark is
-/// reached once the group has recovered, decided more blocks and become idle.
+/// Checks that strict reads miss no decided block despite loss, delay and crashes. Also checks that no read waits
+/// forever: once the group has recovered, decided more blocks and become idle, the chain must have reached every mark
+/// (the height or round that a member tells a reader to wait for).
 fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, seed: u64) {
     let (mut cluster, polls) = Polls::cluster(subject, E::mark, size, seed);
     cluster.run(2_000);
@@ -107,8 +108,9 @@ fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, se
     polls.borrow().assert_fresh_and_reached(&cluster.chain);
 }
 
-/// Work stops while faults are still occurring, and as many members stay down as the group tolerates. Only HotStuff and
-/// Raft are checked, because the other engines may then need one more block to reach their marks (see `marks.rs`).
+/// Strict reads must complete in an idle group. The test stops the work while faults are still occurring, then heals
+/// the network and stops as many members as the group tolerates. Only HotStuff and Raft are checked, because reads
+/// under the other engines may stall until the next block (see `marks.rs`).
 #[test]
 fn hotstuff_and_raft_reach_their_marks_without_new_work() {
     fn check<E: Engine + 'static>(subject: &Subject<E>, seed: u16) {

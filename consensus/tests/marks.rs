@@ -1,5 +1,6 @@
-//! Tests of `marks::required` and `marks::reached`, and of strict reads that stall on a mark above every decided block.
-//! `models/polls.rs` and `laws.rs` check that reads are never stale.
+//! A strict read polls a quorum for *marks*: the height (in HotStuff, the round) that each member tells the reader to
+//! wait for. These tests cover `marks::required` and `marks::reached`, and show how a read stalls when a mark is above
+//! every decided block. `models/polls.rs` and `laws.rs` check that reads are never stale.
 
 use crate::common::stage::{Drafts, Stage, Staged};
 use crate::common::{BASE_TIMEOUT, MAX_TIMEOUT, base};
@@ -93,8 +94,8 @@ fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height)
     (required(marks, quorum.len()).unwrap(), decided.max().unwrap())
 }
 
-/// Asserts that a strict read stalls on the abandoned block at `height`, which an idle group neither decides nor drops,
-/// and that a new proposal ends the stall.
+/// Expects a member to hold an abandoned block at `height`. Asserts that a strict read stalls, because an idle group
+/// neither decides nor drops that block, and that a new proposal ends the stall.
 fn is_reached_only_by_new_work<E: Staged>(stage: &mut Stage<E>, quorum: &[usize], height: Height) {
     assert_eq!(run_idle(stage, quorum), (height, height - 1));
     assert!(quorum.iter().filter(|member| stage.draft(**member)).count() > 0);

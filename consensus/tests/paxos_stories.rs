@@ -42,7 +42,7 @@ fn leads(stage: &Stage, member: usize) -> bool {
     stage.status(member).leader == Some(stage.setup(member).me)
 }
 
-/// Restarts a member, and lets it time out until it probes.
+/// Restarts a member and fires its timers, so that it sends a `Probe` to ask for support as leader.
 fn time_out(stage: &mut Stage, member: usize) {
     stage.lose(|_| true);
     stage.restart(member);
@@ -188,8 +188,8 @@ fn a_small_quorum_forks() {
     });
 }
 
-/// Member 1 promises a higher ballot, restarts, and then receives the lower ballot's proposal. Member 3 receives the
-/// proposals of both ballots.
+/// Member 0 proposes block A, but the proposal is delayed. Member 1 promises a higher ballot to member 2, which
+/// proposes block B. Member 1 then restarts and receives A, which it must refuse. Member 3 accepts A and then B.
 fn late_proposal(stage: &mut Stage) {
     elect(stage, 0, &[1, 3]);
     stage.draft(0);
@@ -297,7 +297,8 @@ fn a_promise_past_a_truncated_log_forks() {
 #[test]
 fn an_answer_to_an_earlier_ballot_forks() {
     forks_only_under(PlantedFault::Replication(PhaseTwo::OldAnswerCounts), 5, |stage: &mut Stage| {
-        // Member 1 accepts a block, but the acknowledgement arrives only after member 1 has replaced that block.
+        // Member 1 accepts block A from member 0, but the acknowledgement is delayed. Member 1 then replaces A with
+        // member 4's block B. Member 0 leads again and receives the old acknowledgement, which it must not count.
         elect(stage, 0, &[2, 3]);
         stage.draft(0);
         stage.deliver(|letter| is_phase_two(letter) && letter.to == 1);

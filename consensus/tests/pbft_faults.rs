@@ -34,7 +34,8 @@ fn propose_conflicting_block(stage: &mut Stage, members: &[usize]) -> Arc<Block>
     another
 }
 
-/// Sends `to` member 3's commit vote for `block` at height 101 in view 0, whether or not the block is prepared.
+/// Forges member 3's commit vote for `block` at height 101 in view 0, and delivers it to member `to`. The block need
+/// not be prepared.
 fn forge_commit(stage: &mut Stage, to: usize, block: &Block) {
     let setup = stage.setup(3).clone();
     let point = Point { height: 101, id: block.id() };
@@ -95,9 +96,9 @@ fn committing_a_block_before_its_parent_forks() {
     });
 }
 
-/// Decides height 101 in view 2, without member 0. Under a mutant, view 0 has prepared two blocks at that height:
-/// member 1 cast a commit vote for the block that member 0 decided, and member 2 for the other block. The new view can
-/// keep only one of them.
+/// Ends a scenario in which view 0 proposed blocks A and B at height 101. Member 1 cast a commit vote for A, and member
+/// 0 decided A. Under the mutant, member 2 then cast a commit vote for B. Members 1 to 3 now move to view 2, which can
+/// keep only one of the blocks. The chain forks if they decide B.
 fn next_view_takes_one_of_two(stage: &mut Stage) {
     stage.lose(|_| true);
     stage.change_view_to(&[1, 2, 3], 2);
@@ -122,7 +123,8 @@ fn zero_decides(stage: &mut Stage) {
 fn a_prepare_forgotten_in_a_crash_forks() {
     forks_only_under(PlantedFault::PrepareWithoutRecord, |stage| {
         zero_decides(stage);
-        // Member 1 crashes. If it forgets its prepare, members 1 and 2 prepare a second block in the same view.
+        // Member 0 has decided block A. Member 1 crashes, and under the mutant forgets that it prepared A. Members 1
+        // and 2 then prepare block B in the same view.
         stage.restart(1);
         stage.lose(|_| true);
         propose_conflicting_block(stage, &[1, 2]);
@@ -158,12 +160,12 @@ fn a_view_change_that_forgets_what_was_committed_forks() {
 #[test]
 fn preparing_a_block_on_an_unaccepted_parent_forks() {
     forks_only_under(PlantedFault::PrepareWithoutParent, |stage| {
-        // All receive the proposal of view 0, but their prepares are lost.
+        // All receive block A in view 0, but their prepares are lost, so A is abandoned.
         let abandoned = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.lose(|_| true);
-        // Member 0 leads view 1 and proposes a new block, for which all cast commit votes. At the next height, member 0
-        // forges a proposal that extends the abandoned block instead.
+        // Member 0 leads view 1 and proposes block B, for which all cast commit votes. At the next height, member 0
+        // forges a proposal that extends A instead of B.
         assert_eq!(leader(1, 101), 0);
         stage.change_view_to(&[0, 1, 2, 3], 1);
         stage.deliver(|letter| letter.is_pre_prepare(1, 101));
@@ -173,7 +175,7 @@ fn preparing_a_block_on_an_unaccepted_parent_forks() {
         let lie = PrePrepare::sign(&setup.instance, &setup.key, 1, lie);
         (1..4).for_each(|member| stage.inject(0, member, Message::PrePrepare(lie.clone())));
         stage.deliver(|letter| letter.is_prepare(1, 102) && letter.is_among(&[1, 2, 3]));
-        // Member 1 receives the commit votes for height 101, and member 2 only those for height 102.
+        // Member 1 receives the commit votes for B, and member 2 only those for A's child.
         stage.deliver(|letter| letter.is_commit(1, 101) && letter.to == 1);
         stage.deliver(|letter| letter.is_commit(1, 102) && letter.to == 2);
         assert!(!stage.decided(1).is_empty());
@@ -183,16 +185,15 @@ fn preparing_a_block_on_an_unaccepted_parent_forks() {
 #[test]
 fn forgetting_a_views_starting_block_in_a_crash_forks() {
     forks_only_under(PlantedFault::StartForgotten, |stage| {
-        // All cast commit votes for the block of view 0. Only member 0 receives those votes, and decides.
+        // All cast commit votes for block A in view 0. Only member 0 receives those votes, and decides A.
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         stage.deliver(|letter| letter.is_prepare(0, 101));
         stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
         stage.lose(|_| true);
-        // View 2 therefore starts from that block, and does not re-propose it.
+        // View 2 therefore starts from A, and does not re-propose it.
         stage.change_view_to(&[0, 1, 2, 3], 2);
         stage.lose(|_| true);
-        // The others crash before their ledgers store the block, so they restart in view 2 without that view's starting
-        // block.
+        // The others crash before their ledgers store A, so they restart in view 2 without its starting block.
         let others = [1, 2, 3];
         others.iter().for_each(|member| stage.restart(*member));
         stage.run(&others, 2, 101);
@@ -319,7 +320,7 @@ fn a_new_view_with_an_unsigned_certificate_forks() {
 #[test]
 fn a_certificate_that_claims_a_later_view_forks() {
     forks_only_under(PlantedFault::ViewUnbound, |stage| {
-        // Only the Byzantine member 0 collects the prepares of view 0, so no other member can report the block.
+        // View 0 proposes block A. Only the Byzantine member 0 collects the prepares, so no other member can report A.
         let first = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         let prepares = stage.pool.iter().filter_map(|letter| match &letter.message {
@@ -330,7 +331,8 @@ fn a_certificate_that_claims_a_later_view_forks() {
         });
         let signatures = QuorumSignatures::collect(prepares.collect::<BTreeMap<_, _>>());
         stage.lose(|_| true);
-        // View 2 proposes a new block. Members 1 to 3 cast commit votes for it, and member 1 decides it.
+        // View 2 proposes block B. Members 1 to 3 cast commit votes, and member 1 decides B. Member 0 then claims that
+        // A's certificate is from view 4, so that it outranks B's.
         stage.change_view_to(&[1, 2, 3], 2);
         stage.deliver(|letter| letter.is_pre_prepare(2, 101) && letter.is_among(&[1, 2, 3]));
         stage.deliver(|letter| letter.is_prepare(2, 101) && letter.is_among(&[1, 2, 3]));

@@ -1,4 +1,5 @@
-//! PBFT's time limit on a leader's turn, in simulated time: it must cut slow leaders short and spare the others.
+//! Tests PBFT's time limit on a leader's turn (`TURN_HEIGHTS` consecutive heights), in simulated time. The limit must
+//! end the turns of slow leaders early, and leave other leaders alone.
 
 use crate::common::pbft::{Stage, leader};
 use crate::common::stage::Drafts;

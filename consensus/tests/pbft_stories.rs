@@ -24,7 +24,7 @@ fn run_among(stage: &mut Stage, members: &[usize], count: usize) {
     }
 }
 
-/// Everyone decides `count` blocks, and the last of them is sealed.
+/// All members decide `count` blocks, and then learn that a quorum has signed the last block's execution result.
 fn run_and_seal(stage: &mut Stage, count: usize) {
     run_among(stage, &ALL, count);
     let header = stage.decided(0)[count - 1].header.clone();
@@ -137,13 +137,13 @@ fn a_member_sent_a_conflicting_block_votes_again_after_fetching_the_decided_bloc
     let mut stage = Stage::of_four();
     let last = TURN_HEIGHTS * 4 - 1;
     stage.run(&ALL, 0, last - 1);
-    // At the last height of its turn, member 3 sends member 2 a conflicting block.
+    // At the last height of its turn, member 3 proposes block B to member 2 and block A to the others.
     stage.lose(|letter| letter.to == 2);
     let setup = stage.setup(3).clone();
     let lie = block(&setup, 3, &stage.decided(2).last().unwrap().header.clone(), 9_000);
     stage.inject(3, 2, Message::PrePrepare(PrePrepare::sign(&setup.instance, &setup.key, 0, lie)));
     stage.deliver(|letter| letter.is_pre_prepare(0, last));
-    // The next leader extends the majority's block. Member 2 receives the new proposal before it has that block.
+    // The next leader proposes a child of A. Member 2 receives the child before it has A.
     assert_eq!(leader(0, last + 1), 0);
     stage.deliver(|letter| letter.is_pre_prepare(0, last + 1));
     stage.deliver(|letter| letter.is_prepare(0, last));

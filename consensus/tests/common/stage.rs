@@ -71,7 +71,7 @@ pub struct StepOutputs<E: Engine> {
     pub want: Option<Turn>,
     /// The blocks decided.
     pub decided: Vec<Arc<Block>>,
-    /// The height up to which the member needs sealed blocks to catch up.
+    /// The height up to which the member must catch up from sealed blocks (blocks with a quorum-signed result).
     pub behind: Option<Height>,
     /// The evidence of equivocation reported.
     pub accuse: Vec<Evidence>,
@@ -99,7 +99,7 @@ pub struct Stage<E: Staged> {
     fault: Option<E::Fault>,
     /// Whether a leader gets its payload immediately, or only through [`Stage::draft`].
     pub drafts: Drafts,
-    /// Added to the time of each draft, so that a second proposal for a height differs from the first.
+    /// Added to the time of each proposed block, so that a second proposal for a height differs from the first.
     pub draft_delay_ms: u64,
     /// The outputs of each step, for the test to drain. `None` turns recording off.
     pub steps: Option<Vec<StepOutputs<E>>>,
@@ -233,7 +233,8 @@ impl<E: Staged> Stage<E> {
         self.feed(index, Input::Pending(true));
     }
 
-    /// Restarts a member with `stable` as the last sealed and durable block of its ledger.
+    /// Restarts a member whose ledger ends at `stable`. That block is durable and sealed (a quorum has signed its
+    /// execution result).
     pub fn restart_from(&mut self, index: usize, stable: &Header) {
         let size = self.members.len();
         let setup = &mut self.members[index].setup;

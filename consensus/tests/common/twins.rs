@@ -39,8 +39,8 @@ impl Partings {
 /// The set of schedules to enumerate.
 #[derive(Clone, Copy, Debug)]
 pub struct Schedules<'a> {
-    /// For each phase, the number of delivery rounds before members that made no progress time out. With fewer rounds
-    /// than a view needs, the partition changes in the middle of the view.
+    /// For each phase, the number of delivery rounds to run before timing out the members that made no progress. If a
+    /// phase has fewer rounds than a view needs, the partition changes in the middle of the view.
     pub waves: &'a [usize],
     /// The number of delivery rounds after the timeouts, under the same partition.
     pub after: usize,

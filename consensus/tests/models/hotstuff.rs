@@ -273,7 +273,8 @@ impl Polled for Jolteon {
         })
     }
 
-    /// The marks serve as floors, because a member's mark is its lock, which is durable and only rises.
+    /// A member's mark is its locked round, which is durable and only rises. The current mark is therefore a lower
+    /// bound on all later marks.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }

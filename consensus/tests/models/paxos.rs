@@ -180,7 +180,8 @@ impl Polled for Paxos {
         })
     }
 
-    /// For each acceptor, the highest height at which it accepted a block under the ballot that chose the block.
+    /// For each acceptor, the height of the highest block that it helped to choose, by accepting the block under the
+    /// same ballot as a majority.
     fn floors(&self, state: &State) -> Marks {
         let chosen: [u8; MAX_BALLOTS] = std::array::from_fn(|index| state.accepted_by_majority(index));
         let floor =

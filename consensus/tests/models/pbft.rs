@@ -366,7 +366,8 @@ impl Polled for Pbft {
         })
     }
 
-    /// The marks serve as floors: no member restarts here, so no mark falls. [`super::pbft_window`] covers restarts.
+    /// No member restarts here, so a member's current mark is a lower bound on its later marks. [`super::pbft_window`]
+    /// covers restarts.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }
@@ -497,7 +498,7 @@ fn forks_if(broken: Broken) {
     forks(&format!("PBFT, {broken:?}"), setting(2, 3, 2, Some(broken)), representative);
 }
 
-/// One member stays silent, because two heights with all members active have more than twenty million states.
+/// One member stays silent: with all members active, a model of two heights has more than twenty million states.
 #[test]
 fn pbft_never_forks() {
     holds("PBFT, 2 heights, 3 views, one member silent", setting(2, 3, 2, None), representative);

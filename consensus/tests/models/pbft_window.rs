@@ -1,4 +1,5 @@
-//! PBFT's window under restarts and lagging stable blocks: four members, one of them Byzantine.
+//! Models PBFT's window, which limits how far a member may vote above its stable block (the newest block in its ledger
+//! whose execution result a quorum has signed). There are four members, one of them Byzantine.
 //!
 //! - The Byzantine member signs every prepare and commit vote, and reports any final block and any certificates that
 //!   exist.

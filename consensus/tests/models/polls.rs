@@ -1,4 +1,5 @@
-//! The poll rule of strict reads ([`marks`]), as properties of every engine's model.
+//! Properties that check, in every engine's model, that strict reads are never stale. A reader polls a quorum for
+//! [`marks`]: the height (in HotStuff, the round) that each member tells the reader to wait for.
 //!
 //! A read may begin in any state, and each member may answer in any later state. Modelling the reader would multiply
 //! the states, so each model instead defines a *floor*, a lower bound on a member's marks. The checker verifies:
@@ -18,9 +19,9 @@
 use stateright::{Model, Property};
 use witan_consensus::marks::{self, Mark};
 
-/// Name of the property that conditions 1 and 2 hold.
+/// Name of the property that [`Polled::floors`] never decrease and never exceed the members' marks.
 pub const FLOORS: &str = "no mark falls below a floor that its member had";
-/// Name of the property that condition 3 holds.
+/// Name of the property that a strict read waits for every block that was final when the read began.
 pub const FRESH: &str = "every poll requires every final block";
 
 /// One mark for each honest member.
@@ -38,7 +39,7 @@ pub enum Mistake {
     TrustsDeposedLeader,
     /// A reader trusts the decided height of the newest leader.
     TrustsNewLeader,
-    /// Primary-backup: a reader waits for only one mark, the quorum size of a seal.
+    /// Primary-backup: a reader waits for only one mark, because one signature suffices to certify an execution result.
     SealQuorum,
     /// PBFT: a mark counts only the commit votes of the current view.
     CurrentViewOnly,
@@ -72,7 +73,8 @@ pub trait Polled: Model {
     /// holds every final block.
     fn newest_final(&self, state: &Self::State) -> Mark;
 
-    /// Whether a step lowers any floor. In a correct model the result is always false, so storing it adds no states.
+    /// Whether a step lowers any of the [`Polled::floors`]. In a correct model the result is always false, so storing
+    /// it adds no states.
     fn lowers_a_floor(&self, last: &Self::State, next: &Self::State) -> bool {
         self.is_polled() && !are_at_least(self.floors(next), self.floors(last))
     }
@@ -112,8 +114,9 @@ fn keeps_floors<M: Polled>(model: &M, state: &M::State) -> bool {
     !M::has_floor_fallen(state) && are_at_least(model.marks(state), model.floors(state))
 }
 
-/// Checks condition 3. Under a mutant, members answer with their marks instead of their floors, so that a
-/// counterexample is a real stale read and not just a low floor.
+/// Whether a strict read that begins in `state` waits for every final block, even if members answer with their lower
+/// bounds ([`Polled::floors`]). Under a mutant, members answer with their actual marks, so that a counterexample is a
+/// real stale read and not just a loose bound.
 fn is_fresh<M: Polled>(model: &M, state: &M::State) -> bool {
     let newest = model.newest_final(state);
     let answers = || if model.mistake().is_some() { model.marks(state) } else { model.floors(state) };
@@ -130,5 +133,6 @@ fn is_tight<M: Polled>(model: &M, state: &M::State) -> bool {
     model.required(state, marks).is_some_and(|required| required > 0 && required == model.newest_final(state))
 }
 
-/// Name of the property that a mark can decrease, which is why marks cannot serve as floors.
+/// Name of the property that a member's answer to a strict read (its mark) can decrease. A model in which this happens
+/// needs a separate lower bound on future answers, [`Polled::floors`].
 pub const FALLS: &str = "a member's mark falls, and a block is final";

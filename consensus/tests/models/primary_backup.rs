@@ -24,7 +24,7 @@ enum Broken {
 /// A primary's proposals under one ballot. A restart begins a new run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Run {
-    /// An index into the views, and the attempt.
+    /// The view's index in `State::views`, and the primary's attempt number, which rises with each restart.
     ballot: (usize, u64),
     chain: Chain,
     /// The number of this run's blocks that each member has written.
@@ -142,7 +142,7 @@ impl Polled for PrimaryBackup {
         })
     }
 
-    /// A reader may poll any view that was issued, however old.
+    /// A reader may poll the members of any view, however old.
     fn required(&self, state: &State, answers: Marks) -> Option<Mark> {
         let mut runs = state.runs.iter().rev();
         let trusted = match self.mistake {

@@ -456,7 +456,8 @@ fn setting(terms: usize, entries: usize) -> Raft {
     Raft { terms, entries, crashes: true, broken: None, mistake: None }
 }
 
-/// The Raft paper's figure 8 needs four terms with three members, and `CountUnwritten` needs a crash.
+/// Asserts that the mutant forks. `CommitOlderTerm` (figure 8 of the Raft paper) needs four terms with three members,
+/// and `CountUnwritten` needs a crash.
 fn forks_if(broken: Broken) {
     let (terms, entries) = if broken == Broken::CommitOlderTerm { (4, 1) } else { (3, 2) };
     let model =

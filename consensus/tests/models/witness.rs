@@ -1,4 +1,6 @@
-//! Three-phase commit with the root group as witness, as `ledger/src/execute/three_phase.rs` runs it.
+//! Three-phase commit with the root group as witness, as `ledger/src/execute/three_phase.rs` runs it. A shard that
+//! times out and cannot decide alone *appeals* to the root group. The first appeal fixes the *verdict*, commit or
+//! abort, which the root group keeps until every shard has confirmed receipt.
 //!
 //! Shard 0 coordinates. Channels are ordered, any message may be delayed for ever, and any timer may fire at any time,
 //! which covers every crash and partition of whole groups.
@@ -55,7 +57,7 @@ struct State {
     shards: Vec<(Attempt, Stage)>,
     /// The participants whose vote or acknowledgement the coordinator awaits.
     awaited: BTreeSet<u8>,
-    /// Each verdict, with the shards that have yet to confirm it.
+    /// The root group's verdict on each attempt (`true` for commit), and the shards that have yet to confirm receipt.
     verdicts: BTreeMap<Attempt, (bool, BTreeSet<u8>)>,
     /// The outcomes that clients could have read from the root group.
     told: BTreeSet<bool>,
@@ -82,8 +84,8 @@ enum Mutant {
     NoDecline,
     /// Clients are told of an abort verdict at once, before any shard confirms that it has aborted.
     AbortIsFinalAtRoot,
-    /// The root group does not resend a verdict on appeal. A shard needs the second copy if it confirmed the verdict
-    /// first, and only then received the prepare and took its locks.
+    /// The root group does not resend a verdict on appeal. A shard may confirm the verdict, then receive a late prepare
+    /// and take its locks. That shard needs a second copy of the verdict to release them.
     VerdictIsSentOnce,
 }
 
