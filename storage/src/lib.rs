@@ -20,9 +20,9 @@
 //!
 //! # Pruning and snapshots
 //!
-//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`LedgerDb::reclaim`] returns the space.
-//! [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`] replaces all groups at
-//! once. [`snapshot_file`] defines the file format.
+//! [`LedgerStore::prune_step`] deletes a group's history below a height called the floor, and [`LedgerDb::reclaim`]
+//! returns the space. [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`]
+//! replaces all groups at once. [`snapshot_file`] defines the file format.
 //!
 //! # Failure handling
 //!

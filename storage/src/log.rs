@@ -1,4 +1,5 @@
-//! The consensus log: the engines' write-ahead log. All groups share one RocksDB instance, and one fsync per commit.
+//! The consensus log: the engines' write-ahead log. All groups share one RocksDB instance, and one fsync covers a write
+//! for all of them.
 
 mod floors;
 
@@ -61,8 +62,8 @@ impl LogBatch {
         self.deleted_batches.extend(numbers.into_iter().map(|number| keys::record(group, epoch, number)));
     }
 
-    /// Deletes the records below `seq`, including those in this batch. `stable` is the ledger height that makes them
-    /// obsolete, and is stored for [`ConsensusLog::stable`].
+    /// Deletes the records below `seq`, including those in this batch. They are obsolete because the ledger is durable
+    /// up to height `stable`. That height is stored, and [`ConsensusLog::stable`] returns it.
     pub fn truncate_before(&mut self, group: GroupId, epoch: Epoch, seq: u64, stable: Height) {
         self.truncations.push((group, epoch, seq, stable));
     }
@@ -109,7 +110,8 @@ impl ConsensusLog {
         let values = writes.batches.iter().map(|(_, held)| held).chain(records);
         let added: usize = values.map(|value| RECORD_KEY_BYTES + value.len()).sum();
         let mut batch = WriteBatch::with_capacity_bytes(added + SPARE_BYTES);
-        // The lock is held through the write, and the floors change only if the write succeeds.
+        // The lock is held through the write, and the floors (where each log's next truncation starts) change only if
+        // the write succeeds.
         let mut stored_floors = self.floors.lock().unwrap_or_else(PoisonError::into_inner);
         let mut floors = stored_floors.clone();
         evidence::put(&self.instance, &mut batch, writes.evidence)?;
@@ -189,8 +191,8 @@ impl ConsensusLog {
         Ok(found)
     }
 
-    /// The ledger height that made an epoch's truncated records obsolete, or 0 if none were truncated. A ledger that
-    /// ends below this height has lost blocks that the log cannot replay.
+    /// The height up to which the ledger was durable when the epoch's log was last truncated, or 0 if it never was. A
+    /// ledger that ends below this height has lost blocks that the log cannot replay.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt.

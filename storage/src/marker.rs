@@ -57,8 +57,8 @@ pub fn highest_epoch(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option
     Ok(read_number(&marker_path(home, group, epoch), HIGHEST)?.filter(|number| *number > 0).map(Epoch))
 }
 
-/// Notes in an existing marker the highest epoch that the validator has entered, so that a recovery does not reuse that
-/// epoch number. Like [`note_recorded`], it writes in place and does not sync.
+/// Notes in an existing marker the highest epoch that the validator has entered, so that an epoch imposed by operators
+/// does not reuse that number. Like [`note_recorded`], it writes in place and does not sync.
 ///
 /// # Errors
 /// If there is no marker, or the disk fails.
@@ -92,8 +92,8 @@ pub fn foundings(home: &Path, group: GroupId) -> Result<Vec<Hash>, StorageError>
     Ok(String::from_utf8_lossy(&text).lines().map(str::parse).collect::<Result<_, _>>().unwrap_or_default())
 }
 
-/// Durably records that the group's marker applies to the shard with this founding hash. The hash is needed because a
-/// group ID can be reused after a recovery.
+/// Durably records that the group's marker applies to the shard with this founding hash. The hash distinguishes shards
+/// with the same group ID, which can be reused after operators impose a recovery epoch.
 ///
 /// # Errors
 /// If the disk cannot be read, or the write fails while other hashes are already stored. The marker then may not cover

@@ -88,7 +88,7 @@ fn run_step(
         } else {
             batch.delete(CURSOR_KEY);
         }
-        // Recovery of the consensus log assumes that each write was synced before the next.
+        // Crash recovery of the consensus log assumes that each write was synced before the next.
         instance.write(batch, true)?;
         if reported.elapsed() >= limits.report_interval {
             let (family, estimated_total) = (pass.family, estimated_entries(instance, pass.family));

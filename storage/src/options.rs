@@ -33,8 +33,9 @@ const MAX_RANDOM_BUFFERS: i32 = 10;
 /// The size of a consensus log write buffer, of which a family has at most two. A buffer lasts for seconds under full
 /// load, so most of its records are deleted before the flush.
 const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
-/// A consensus log write buffer is flushed at this many range tombstones, also during recovery. Logs written by the
-/// first release have overlapping tombstones, and flushing n of those takes about 60 * n^2 bytes of memory.
+/// A consensus log write buffer is flushed once it holds this many range tombstones, even during WAL replay. Logs
+/// written by the first release have overlapping tombstones, and flushing n of those takes about 60 * n^2 bytes of
+/// memory.
 const MAX_RANGE_TOMBSTONES: u32 = 512;
 /// The size of a write buffer of a low-volume column family.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
@@ -191,10 +192,10 @@ impl Role {
 
 /// Options of a whole instance.
 ///
-/// Recovery of the consensus log tolerates an incomplete last record, which a crash in mid-write leaves, and refuses
-/// other damage. Point-in-time recovery would silently drop the synced votes after a damaged record, so the validator
-/// could equivocate. The ledger does use point-in-time recovery: it is not synced on every write, so a power failure
-/// may persist any subset of its last pages. The dropped blocks are executed again or fetched.
+/// Crash recovery of the consensus log tolerates an incomplete last record, which a crash in mid-write leaves, and
+/// refuses other damage. Point-in-time recovery would silently drop the synced votes after a damaged record, so the
+/// validator could equivocate. The ledger does use point-in-time recovery: it is not synced on every write, so a power
+/// failure may persist any subset of its last pages. The dropped blocks are executed again or fetched.
 pub(crate) fn database(role: Role) -> rocksdb::Options {
     let mut options = match role {
         Role::Consensus | Role::Signer => rocksdb::Options::default(),
@@ -341,8 +342,8 @@ fn enable_blob_files(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_blob_cache(cache);
 }
 
-/// Moves values to blob files at their first compaction, because otherwise every flush would create a permanent blob
-/// file. The `rocksdb` crate can set this option only on an open instance.
+/// Keeps large values out of blob files until their first compaction. Otherwise every flush would create a permanent
+/// blob file. The `rocksdb` crate can set this option only on an open instance.
 pub(crate) fn defer_blob_files(db: &DB, families: &[Family]) -> Result<(), rocksdb::Error> {
     let of_sequences = families.iter().filter(|(_, shape)| *shape == Shape::Sequence);
     of_sequences

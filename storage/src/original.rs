@@ -13,7 +13,8 @@ use std::time::UNIX_EPOCH;
 /// The timestamp file. If it is missing, or empty because its creation time was unknown, the folder counts as original.
 const FILE: &str = "ORIGINAL";
 
-/// Refuses a copy, and marks the folder for the next start. Accepts any folder if the file system lacks creation times.
+/// Fails if `folder` is a copy, and otherwise writes a new timestamp file for the next start to check. Accepts any
+/// folder if the file system lacks creation times.
 ///
 /// # Errors
 /// [`StorageError::Copied`], or if the disk fails.

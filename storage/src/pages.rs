@@ -33,7 +33,8 @@ const WRITE_BATCH: usize = 64;
 const MAX_UNWRITTEN: usize = 8_192;
 /// The maximum number of pages kept from read-ahead.
 const MAX_PREFETCHED: usize = 4_096;
-/// The capacity of the background thread's queue. Further jobs are dropped, since none is required.
+/// The capacity of the background thread's queue. When it is full, new jobs are dropped. This is safe, because the
+/// caller reads or writes the pages itself when it needs to.
 const MAX_JOBS: usize = 64;
 
 /// A group's page file. A page's ID is its offset and checksum, so a read also detects a write that the disk lost.
@@ -44,7 +45,8 @@ pub(crate) struct PageFile {
     index_path: PathBuf,
     /// The durable checkpoint, which holds one reference to each of its pages.
     saved: Mutex<Option<TreeCheckpoint>>,
-    /// The checkpoints whose index write failed. Any of them may be the durable one, so they keep their pages too.
+    /// The checkpoints whose index write failed. A failed write may still have reached the disk, so their pages must
+    /// not be reused either.
     uncertain: Mutex<Vec<TreeCheckpoint>>,
     on_failure: FailureHandler,
 }
@@ -52,7 +54,8 @@ pub(crate) struct PageFile {
 struct Shared {
     descriptor: Descriptor,
     state: Mutex<State>,
-    /// Held while queued pages are written, so that a late duplicate write cannot hit a reused extent.
+    /// Held while queued pages are written, so that two threads cannot write the same page. The slower thread could
+    /// otherwise overwrite an extent that has since been reused.
     writing: Mutex<()>,
 }
 
@@ -94,8 +97,8 @@ impl fmt::Debug for PageFile {
 }
 
 impl PageFile {
-    /// Opens or creates a group's page file, and leaves it suspended. A damaged checkpoint is ignored, because the tree
-    /// can be rebuilt.
+    /// Opens or creates a group's page file, without starting the background thread. A damaged checkpoint is ignored,
+    /// because the tree can be rebuilt.
     pub(crate) fn open(
         ledger_dir: &Path,
         group: GroupId,
@@ -237,7 +240,7 @@ impl Drop for PageFile {
 impl Shared {
     fn perform(&self, job: Job) {
         match job {
-            // After a failure the pages stay queued, and a foreground write reports it.
+            // After a failure the pages stay queued, so the next foreground write retries them and reports any error.
             Job::Write => drop(self.write_queued()),
             Job::Read(pages) => pages.into_iter().for_each(|(id, bytes)| self.read_ahead(id, bytes)),
         }

@@ -24,7 +24,7 @@ impl PendingFile {
     pub fn create(path: &Path, mode: u32) -> Result<PendingFile, StorageError> {
         let temporary = partial(path);
         let create = || {
-            // A leftover is never reused: it may be a link, a pipe or another user's.
+            // Never reuse an existing `.partial` file: it may be a link or a pipe, or belong to another user.
             if let Ok(leftover) = temporary.symlink_metadata() {
                 let _lock =
                     leftover.is_file().then(|| lock(File::open(&temporary)?, &temporary)).transpose()?;
@@ -63,7 +63,7 @@ impl Drop for PendingFile {
     fn drop(&mut self) {
         let temporary = partial(&self.path);
         if is_at(&self.file, &temporary) {
-            // The next attempt retries a failed deletion.
+            // If this fails, the next `create` for the same path deletes the file.
             fs::remove_file(temporary).ok();
         }
     }

@@ -1,4 +1,5 @@
-//! Staging of a ledger database that [replaces](crate::switch) the current database, and hard-link copies of a ledger.
+//! A restore builds a new ledger database in a staging folder, and then [switches](crate::switch) to it. This module
+//! also makes hard-link copies of the current database, to preserve it before a state sync.
 
 use crate::database::{FOLDER, LedgerDb};
 use crate::error::StorageError;
@@ -26,7 +27,8 @@ struct Staging {
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        // The next opening retries a failed deletion. The second call succeeds only on an empty folder.
+        // If the deletion fails, it is retried when the ledger is next opened. `remove_dir` removes the ledger's folder
+        // only if it is empty.
         remove_if_present(&self.folder.join(STAGING)).ok();
         fs::remove_dir(&self.folder).ok();
     }

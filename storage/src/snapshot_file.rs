@@ -2,9 +2,11 @@
 //!
 //! A file is a tag followed by frames: a little-endian 32-bit length, a CRC-32 of the payload, and the payload. The
 //! first frame is the [`Manifest`], and each later frame is a [`Part`]. Groups follow in the manifest's order, each
-//! starting with its head. Seals authenticate the contents; the checksums only distinguish damage from forgery.
+//! starting with a head part. Seals (quorum-signed execution results) authenticate the contents; the checksums only
+//! distinguish damage from forgery.
 //!
-//! The root group's head has a link for every epoch, so its size is limited only by the frame's length field.
+//! The root group's head holds the proof of every epoch change, so its size is limited only by the frame's length
+//! field.
 
 use crate::error::StorageError;
 use crate::files::sync_parent;

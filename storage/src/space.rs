@@ -90,7 +90,8 @@ impl LedgerDb {
     /// # Errors
     /// If the disk fails. No data is lost.
     pub fn reclaim(&self, min_free_bytes: u64) -> Result<bool, StorageError> {
-        // Reserve a quarter for blocks that arrive during the compaction: a running node stops at `min_free_bytes`.
+        // Reserve a quarter of the room for blocks that arrive during the compaction: a running node stops at
+        // `min_free_bytes`.
         let usable = |room: u64| if min_free_bytes > 0 { room / 4 * 3 } else { room };
         self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)).map(usable))
     }

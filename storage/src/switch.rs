@@ -9,13 +9,13 @@ use crate::files::{remove_if_present, rename_durably, sync_parent};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The new database while it is built.
+/// The folder of the new database while it is built.
 pub(crate) const STAGING: &str = "restore-staging";
-/// The new database once it is complete, while the old files move out.
+/// The folder of the completed new database while the old files move out.
 pub(crate) const COMMITTED: &str = "restore-committed";
-/// The new database while its files move in.
+/// The folder of the new database while its files move into the ledger's folder.
 pub(crate) const INCOMING: &str = "restore-incoming";
-/// The old files until the new ones are in place.
+/// The folder that holds the old files until the new ones are in place.
 pub(crate) const OUTGOING: &str = "restore-outgoing";
 /// The folder of the databases that a restore or a state sync replaced. Only the operator deletes them.
 pub(crate) const REPLACED: &str = "replaced";

@@ -1,9 +1,10 @@
 //! Distinguishes a torn last write from damage in the consensus log's write-ahead log.
 //!
-//! Each write is synced before the next begins, so a crash can tear only the last record, on which no sent message
-//! depends. A torn record is cut short, or has unwritten sectors that read as zeros. RocksDB errs in both directions.
-//! It refuses a torn record with unwritten sectors as damage. It also mistakes real damage (a wrong length or a zeroed
-//! header) for the end of the log, and silently drops the synced records that follow.
+//! Each write is synced before the next begins, so a crash can tear only the last record. Dropping that record is safe,
+//! because no sent message depends on it yet. A torn record is cut short, or has unwritten sectors that read as zeros.
+//! RocksDB's own check makes two mistakes. It refuses a torn record with unwritten sectors as damage. It also mistakes
+//! real damage (a wrong length or a zeroed header) for the end of the log, and silently drops the synced records that
+//! follow.
 
 mod scan;
 

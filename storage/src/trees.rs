@@ -13,8 +13,8 @@ use witan_types::GroupId;
 pub(crate) struct Trees {
     files: Mutex<BTreeMap<GroupId, Arc<PageFile>>>,
     options: Options,
-    /// Serializes pruning steps, checkpoint commits and the start of an install, each of which reads a group's floor
-    /// and then acts on it.
+    /// Serializes pruning steps, checkpoint commits and the start of a snapshot install. Each reads a group's floor
+    /// (its lowest retained height), which must not change until the operation ends.
     floor_lock: Mutex<()>,
 }
 

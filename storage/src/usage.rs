@@ -31,7 +31,7 @@ const SAMPLES: u64 = 512;
 pub struct Usage {
     /// Each kind of data with its bytes by group. A kind's total is exact, but the split among groups is an estimate.
     pub kinds: Vec<(&'static str, BTreeMap<GroupId, u64>)>,
-    /// The ledgers that a restore or a state sync replaced.
+    /// The bytes of the old ledgers that a restore or a state sync replaced.
     pub replaced: u64,
     /// Everything in the folder, including the write-ahead log and metadata.
     pub total: u64,

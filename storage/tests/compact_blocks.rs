@@ -1,4 +1,5 @@
-//! Blocks of ledger format 11, which refer to their changes for all but the shortest values.
+//! In ledger format 11, a stored block omits all but the shortest written values, and refers to the copies in the
+//! block's state changes.
 
 use crate::shared_values::{assert_whole_under, put};
 use crate::snapshots::{GROUP, append, execute, ledger, noise, open, own, prune};
@@ -10,7 +11,8 @@ fn compact(db: &LedgerDb) -> LedgerStore {
     db.ledger(GROUP).indexing_signers(false)
 }
 
-/// Values on both sides of the threshold, and puts that are repeated, overwritten, undone or deleted.
+/// Writes values below and above the minimum size for storage by reference. Some puts are repeated, overwritten, undone
+/// or deleted.
 fn workload(height: Height) -> Vec<Vec<Op>> {
     let value = |bytes| noise(height, bytes);
     vec![

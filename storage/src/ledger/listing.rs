@@ -1,5 +1,5 @@
-//! Lists of a group's transactions, newest first. The full list scans the receipts backwards, and an account's list
-//! follows the account index to its receipts. Neither reads any block.
+//! This module lists a group's transactions, newest first, without reading any block. To list all transactions, it
+//! scans the receipts backwards. To list one account's, it looks up the receipts in the account index.
 
 use super::items::{ItemLocation, items_in};
 use super::receipts::StoredReceipt;
@@ -86,7 +86,8 @@ impl LedgerStore {
     }
 
     /// Lists up to `limit` completed transactions, newest first, starting at `from`. A cross-shard transaction appears
-    /// in its coordinator's list. With `account`, lists only transactions with that account as signer or recipient.
+    /// in the list of the group that coordinated it. With `account`, lists only transactions with that account as
+    /// signer or recipient.
     pub fn transactions(
         &self,
         account: Option<&Account>,

@@ -1,7 +1,8 @@
-//! The whole state at a recent height, from which snapshots are made.
+//! Reconstructs the whole state at a recent height, so that it can be exported as a snapshot.
 //!
-//! User keys are read from the history index. Reserved keys have no history, so a block that changes them writes an
-//! undo record with their previous entries. The record is deleted [`STATE_WINDOW`] blocks later.
+//! User keys are read from the history index. Reserved keys (the ledger's internal records) are not in that index, so a
+//! block that changes them writes an undo record with their previous entries. The undo record is deleted
+//! [`STATE_WINDOW`] blocks later.
 
 use super::{LedgerSnapshot, LedgerStore, STATE, compress};
 use crate::error::StorageError;
@@ -15,7 +16,8 @@ use witan_types::codec::encode;
 use witan_types::{Height, Key};
 
 impl LedgerStore {
-    /// Adds a block's undo record to the batch, and deletes the undo record that leaves the window.
+    /// Adds a block's undo record to the batch: the previous entries of the reserved keys that the block changes. Also
+    /// deletes the undo record at `height - STATE_WINDOW`.
     pub(super) fn put_undo(
         &self,
         batch: &mut WriteBatch,

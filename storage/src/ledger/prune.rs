@@ -1,4 +1,4 @@
-//! Deletion of the blocks below a floor.
+//! Pruning deletes a group's oldest blocks. The floor is the lowest height that is still retained.
 //!
 //! The history index points into each block's changes, even for a key's latest value. Before those changes are
 //! deleted, the value that each key had at the floor is therefore copied into the index.
@@ -23,8 +23,9 @@ const STEP_CHANGES: usize = 20_000;
 const STEP_BYTES: usize = 4 * 1024 * 1024;
 
 impl LedgerStore {
-    /// Raises the floor toward `target` by one bounded, atomic and durable step, and returns the new floor. The floor
-    /// never passes the latest sealed block. Headers and seals at the heights in `pinned` are kept.
+    /// Raises the floor (the lowest retained height) toward `target` by one bounded, atomic and durable step, and
+    /// returns the new floor. The floor never passes the latest sealed block, that is, the latest whose execution
+    /// result a quorum has signed. Headers and seals at the heights in `pinned` are kept.
     ///
     /// It may run concurrently with the writer and readers.
     ///
@@ -53,8 +54,8 @@ impl LedgerStore {
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
-        // Also keep the seals that are pinned as of the sealed tip, even if a later block has unpinned them: a snapshot
-        // of the sealed state still needs them.
+        // A snapshot of the state at height `sealed` needs every seal that this state pins (exempts from pruning). Keep
+        // those seals too, even if a later block has unpinned them.
         let released = snapshot.replaced_records(sealed)?;
         let released = released.iter().filter_map(|(key, entry)| pinned_by(key, entry.as_ref()?));
         let pinned: BTreeSet<Height> = released.chain(pinned.iter().copied()).collect();
@@ -73,7 +74,7 @@ impl LedgerStore {
             self.delete_undo(&mut batch, height)?;
         }
         self.instance.require_format(&mut batch, PRUNED_LEDGER)?;
-        // Syncing separately does not block the writer for the duration of the fsync.
+        // Write first and sync afterwards, because a synced write would stall block writes during the fsync.
         self.instance.write(batch, false)?;
         self.instance.sync()?;
         self.instance.floors().set(self.group, floor);

@@ -19,7 +19,7 @@ use witan_ledger::{
 use witan_types::codec::encode_onto;
 use witan_types::{Account, Height, Key, PublicKey, TxId};
 
-/// Smaller entries are stored in the receipt, where they cost less than a lookup.
+/// The minimum size of an entry that a receipt stores by reference. Copying a smaller entry costs less than a lookup.
 const MIN_REFERENCED_BYTES: usize = 128;
 
 /// The location of a value that was read.
@@ -42,7 +42,8 @@ pub(super) struct StoredReceipt {
 }
 
 impl LedgerStore {
-    /// Adds a block's receipts and their index entries to the batch. Returns whether any receipt has a reference.
+    /// Adds a block's receipts and their index entries to the batch. Returns whether any receipt stores a [`Reference`]
+    /// in place of a value that it read.
     pub(super) fn put_receipts(&self, batch: &mut WriteBatch, commit: &BlockCommit) -> bool {
         let (height, mut before, mut has_references) = (commit.block.header.height, BTreeMap::new(), false);
         let signed = commit.receipts.iter().zip(&commit.parties);
@@ -79,7 +80,8 @@ impl LedgerStore {
         }
     }
 
-    /// Adds a snapshot's receipts, which have no known signer and no history to refer to.
+    /// Adds receipts imported from a snapshot. A snapshot includes neither their signers nor older versions of keys, so
+    /// each receipt is stored with an all-zero signer and full copies of the values that it read.
     pub(super) fn put_past_receipts(&self, batch: &mut WriteBatch, height: Height, receipts: &[Receipt]) {
         self.put_items(batch, height, receipts.iter(), |receipt, item| {
             encode_onto(&([0_u8; 32], receipt), item);
@@ -116,7 +118,8 @@ impl LedgerStore {
         places
     }
 
-    /// Encodes a receipt, and returns whether it has references. `before` caches the entries before the block.
+    /// Encodes a receipt, and returns whether any value that it read was replaced by a [`Reference`]. `before` caches
+    /// lookups in the state that precedes the block.
     fn encode_receipt<'a>(
         &self,
         receipt: &'a Receipt,

@@ -1,4 +1,5 @@
-//! Deletion of the unsealed blocks that a recovery drops.
+//! Rolls a ledger back when operators impose a new epoch that drops the newest blocks. Only unsealed blocks can be
+//! dropped: those for which the ledger has no quorum-signed execution result yet.
 
 use super::{
     ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP,

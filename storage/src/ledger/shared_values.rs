@@ -11,7 +11,7 @@ use witan_ledger::{BlockCommit, Entry, Value};
 use witan_types::codec::encode;
 use witan_types::{Block, Height, Key, Op};
 
-/// Smaller values are copied, which costs less than a second lookup.
+/// The minimum size of a value that is stored by reference. Copying a smaller value costs less than a second lookup.
 const MIN_SHARED_BYTES: usize = 512;
 /// Starts a stored block or entry that holds references. It cannot be confused with the length prefix of a plain block,
 /// or with the type byte of a plain entry.
@@ -30,7 +30,8 @@ pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
 pub(super) struct EntryReference {
     pub(super) height: Height,
     pub(super) location: [u8; ItemLocation::BYTES],
-    /// The size of the encoded entry. Slot moves depend on it, so it must not vary with how a node stores the entry.
+    /// The size of the encoded entry. Moving keys between shards depends on this size, so it must not vary with how a
+    /// node stores the entry.
     pub(super) size: usize,
 }
 
@@ -78,7 +79,7 @@ pub(super) fn stored_block(commit: &BlockCommit) -> Vec<u8> {
 
 impl LedgerStore {
     /// Decodes a state value that was read without a snapshot. If it is a reference, the key is read again under a
-    /// snapshot, because the target may have been overwritten and pruned since.
+    /// snapshot, because the referenced value may have been overwritten and pruned since.
     pub(super) fn latest_entry(&self, key: &Key, stored: &[u8]) -> Result<Option<Entry>, StorageError> {
         if stored.starts_with(&TAG) {
             self.snapshot().read_entry(key)

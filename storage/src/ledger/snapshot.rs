@@ -1,5 +1,6 @@
-//! A consistent view of a ledger while blocks are written and pruned, used to simulate transactions. Every read that
-//! follows an index also uses a snapshot, so that pruning cannot delete the target between the two lookups.
+//! A RocksDB snapshot gives a consistent view of a ledger while blocks are written and pruned. Transactions are
+//! simulated against such a view. Every read that follows an index also uses a snapshot, so that pruning cannot delete
+//! a record after its index entry was read.
 
 use super::{
     BASE, BLOCKS, FLOOR, HEADERS, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP,

@@ -1,4 +1,4 @@
-//! The lowest sequence number that may still be stored, per group and epoch.
+//! Tracks the consensus log's floor for each group and epoch: the lowest sequence number that may still be stored.
 //!
 //! Each truncation starts at this floor, so range tombstones do not overlap. To flush overlapping tombstones, RocksDB
 //! needs memory quadratic in their number.

@@ -1,4 +1,4 @@
-//! Migrations with test-only steps, through the code that [`Storage::open`] runs.
+//! These tests run made-up migration steps through the same code that [`Storage::open`] uses.
 
 use super::*;
 use crate::families;

@@ -43,7 +43,8 @@ impl LedgerDb {
         false
     }
 
-    /// The table bytes before each group's first live entry, in a family that is ordered by height.
+    /// Estimates the pruned bytes in the tables of a family that is ordered by height. They lie before each group's
+    /// first live entry.
     fn bytes_below_floors(&self, name: &str) -> Result<u64, StorageError> {
         let (mut bytes, mut start, mut iterator) = (0, Vec::new(), self.instance.iterate(name, None));
         loop {

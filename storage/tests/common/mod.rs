@@ -1,4 +1,4 @@
-//! Blocks to store, and a naive ledger in memory to compare with.
+//! These helpers build test blocks. They also provide a naive in-memory ledger, against which tests check the store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
