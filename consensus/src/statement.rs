@@ -44,7 +44,7 @@ impl Statement {
     }
 }
 
-/// An engine's progress.
+/// An engine's progress, from which the host tells which votes, timeouts and view changes are no longer needed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Settled {
     /// The current round or view. Reports about earlier ones are stale.

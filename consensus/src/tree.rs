@@ -1,4 +1,5 @@
-//! The tree of blocks above the newest stable block: those that this member voted for, or that a quorum certified.
+//! Holds the blocks that this member voted for or that a quorum certified. They form a tree whose root is the *stable*
+//! block: the newest block that is durable in the ledger, with a quorum's signatures on its execution result.
 
 use crate::engine::Seq;
 use std::collections::BTreeMap;

@@ -55,7 +55,7 @@ impl Pbft {
 
     pub(super) fn on_prepared(&mut self, certificate: PreparedCertificate) {
         let (view, block) = (certificate.view, point(&certificate.header));
-        // Counting exposes a signer that has prepared another block, such as a leader with two proposals.
+        // Tally each signature, to detect a signer that has also prepared a different block.
         for (signer, signature) in certificate.signatures.iter() {
             self.count(Kind::Prepare, signer, &Vote { view, block, signature });
         }

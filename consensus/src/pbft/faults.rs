@@ -41,11 +41,11 @@ pub enum PlantedFault {
     DecidedAgain,
     /// A member votes for re-proposed blocks beyond its window, and truncates its report to the window's size.
     VoteBeyondWindow,
-    /// A remote signer is asked before the statement's record is durable.
+    /// A remote signer is asked to sign a message before the message's log record is durable.
     SignsBeforeDurable,
-    /// A statement is sent although its signature is blank.
+    /// A message is sent before the remote signer has signed it.
     SendsBlank,
-    /// A member counts its own vote although its signature is blank.
+    /// A member counts its own vote before the remote signer has signed it.
     CountsBlank,
 }
 

@@ -33,7 +33,7 @@ pub enum Message {
     Fetch(Fetch),
     /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The reply to a fetch for a block that the sender does not hold, with the sender's stable height.
+    /// The sender does not hold the requested block. Carries the height up to which the sender has pruned its blocks.
     Gone(Height),
     /// The prepares that a leader has collected. Never sent to releases up to 0.1.1, which cannot decode this variant.
     Prepared(PreparedCertificate),
@@ -135,8 +135,8 @@ pub struct Hello {
     pub decided: Height,
 }
 
-/// Maximum number of heights above the stable block at which a member votes (the window of section 4.3). It is large
-/// enough to hold both a leader's blocks in flight and the decided blocks that are not yet sealed.
+/// The size of the voting window, in heights (section 4.3). The window starts at the last checkpoint, called the
+/// [stable block](crate::pbft). It has room for the decided blocks above that checkpoint and for the blocks in flight.
 pub const WINDOW: usize = 32;
 /// Maximum number of prepared certificates in a new view. A height needs several only if members report different
 /// blocks for it, prepared in different views.

@@ -9,8 +9,8 @@
 //!
 //! - Chained blocks replace numbered requests, so a member prepares and commits heights in order. A block's id does not
 //!   depend on the view, so a later view can propose the same block again.
-//! - Checkpoints (section 4.3) are the seals that the host supplies. The low water mark is the *stable* block: the
-//!   latest one that is sealed and durable in the local ledger.
+//! - A checkpoint (section 4.3) is a *seal*: a quorum's signatures on a block's execution result, supplied by the host.
+//!   The low water mark is the *stable* block: the latest block that is sealed and durable in the local ledger.
 //! - The leader rotates every [`TURN_HEIGHTS`] heights within a view ([`leader_of`]), so a slow leader delays the group
 //!   only for its turn.
 //! - In a large group, the leader [collects](crate::fanout) prepares and commits, and broadcasts their certificates.

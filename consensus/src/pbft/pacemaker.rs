@@ -106,8 +106,8 @@ impl Pbft {
         self.now = now;
     }
 
-    /// Time left in a slow leader's turn. After more than f failed views in a row every leader gets the full timeout,
-    /// so liveness does not depend on the measurement.
+    /// Time left in a slow leader's turn. Returns `None` after more than f failed views in a row, so that every leader
+    /// gets the full timeout and misjudging leaders as slow cannot harm liveness.
     fn left_for_slow_leader(&self) -> Option<Duration> {
         let few = usize::try_from(self.failures).is_ok_and(|few| few <= self.setup.committee.max_faulty());
         self.turns.left_if_slow().filter(|_| few)

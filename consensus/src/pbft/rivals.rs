@@ -15,11 +15,12 @@ use witan_types::{Height, ValidatorIndex};
 /// member that received it lags until its resend timer fires.
 const KEPT_HEIGHTS: Height = 256;
 
-/// The leaders' prepares in a large group.
+/// The leaders' signed prepares for their own proposals, kept to detect equivocation. Used only in large groups.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Proposals {
     prepares: Votes,
-    /// The latest view in which each leader was exposed. One exposure per view bounds the resulting traffic.
+    /// For each leader, the latest view for which this member forwarded a conflicting proposal. Forwarding only one per
+    /// view bounds the traffic.
     exposed: BTreeMap<ValidatorIndex, View>,
 }
 
@@ -28,7 +29,8 @@ impl Proposals {
         self.prepares.keep_from(decided.saturating_sub(KEPT_HEIGHTS), oldest_view);
     }
 
-    /// The proposer's prepare for a rival of `decided`, unless the proposer was already exposed in that view or later.
+    /// Returns the proposer's prepare for a different block at the height of `decided`. Skips views up to the last view
+    /// for which such a prepare was returned.
     fn take_rival(&mut self, decided: Point, proposer: ValidatorIndex) -> Option<Vote> {
         let is_new = |view: View| self.exposed.get(&proposer).is_none_or(|exposed| view > *exposed);
         let mut prepares = self.prepares.at(decided.height, proposer);

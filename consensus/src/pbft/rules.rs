@@ -91,8 +91,8 @@ pub fn may_take_part(start: Height, decided: Height) -> bool {
     decided >= start
 }
 
-/// The highest height at which a member may prepare or commit, even for re-proposed blocks (the high water mark of
-/// section 4.3). The window starts at the stable block, because a restart resumes from that block.
+/// The highest height at which a member may vote, even for re-proposed blocks (the high water mark of section 4.3). The
+/// window starts at `stable`, the height of the last durable checkpoint, because a restart resumes from there.
 pub fn window_end(stable: Height, window: usize) -> Height {
     stable.saturating_add(window as Height)
 }

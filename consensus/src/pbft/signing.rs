@@ -1,4 +1,5 @@
-//! Remote signing. A statement is persisted with a blank signature, and is sent and counted once the signer signs it.
+//! With a remote signer, each *statement* (a vote, view change or new view) is first persisted with a placeholder, or
+//! *blank*, signature. The statement is sent and counted only after the signer returns the real signature.
 
 use super::reports::signing_bytes;
 use super::{Kind, Message, Pbft, PlantedFault, Prepare, View};
@@ -93,7 +94,8 @@ impl Pbft {
         self.blanks.retain(|id| id.view == view && id.height.is_none_or(|height| height > stable));
     }
 
-    /// Sends and counts a statement that the signer has signed. A refused statement stays unsent but is still binding.
+    /// Sends and counts a statement that the signer has signed. If the signer refused, nothing is sent, but the
+    /// statement stays in the log and this member must not contradict it.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let signed = self.blanks.take(statement).zip(signature);
         let Some(message) = signed.and_then(|(id, signature)| self.fill(id, signature)) else { return };

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Height, Wire};
 
-/// A record of the consensus log. Each message's promise is one atomic record, so a crash keeps all of it or none.
+/// A record of the consensus log. Each vote or view change is a single record, so a crash keeps all of it or none.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Record {
     /// A block that this member prepared.

@@ -71,8 +71,8 @@ impl Pbft {
         self.out.send.extend(answer.map(|answer| (To::One(from), answer)));
     }
 
-    /// A peer no longer holds a requested block. Hints to the host that it should fetch sealed blocks up to `stable`,
-    /// which is the peer's unverified claim.
+    /// Handles a peer's reply that it has pruned its blocks up to height `stable`. Passes this unverified height to the
+    /// host, as a hint to catch up from the peers' ledgers.
     pub(super) fn on_gone(&mut self, stable: Height) {
         if self.fetching.is_waiting() && stable > self.decided.height {
             self.out.behind = self.out.behind.max(Some(stable));

@@ -15,7 +15,7 @@ use witan_types::{Height, ValidatorIndex};
 /// Maximum waiting time in any turn, in base timeouts. It leaves room for local networks with a long block time: at
 /// four blocks per base timeout, a turn of 32 heights takes eight base timeouts.
 const TURN_TIMEOUTS: u32 = 10;
-/// A leader is slow if its turns exceed both this percentage of [`Turns::reference`] and the base timeout.
+/// A leader is slow if its turns last longer than the base timeout and than this percentage of [`Turns::reference`].
 const SLOW_PERCENT: u32 = 150;
 /// The time limit of a slow leader's turn, in percent of [`Turns::reference`].
 const LIMIT_PERCENT: u32 = 125;
@@ -65,7 +65,8 @@ struct Turn {
     waited: Duration,
     /// The waiting time at which the turn is cut short. Set only if the leader is slow.
     limit: Option<Duration>,
-    /// The waiting time from which this member joins a single peer's view change. Set for a (nearly) slow leader.
+    /// Once `waited` reaches this value, one peer's view-change request is enough for this member to join. Set only if
+    /// the leader is slow or nearly so.
     follow_after: Option<Duration>,
 }
 

@@ -21,7 +21,8 @@ impl Pbft {
             self.running.new_view = None;
             return;
         };
-        // A leader that made blocks until its turn ran out is slow rather than failed, and keeps its full timeout.
+        // Record the leader as failed, which shortens its later timeouts, unless it produced blocks and merely ran out
+        // of time.
         if !(self.turns.is_nearly_over(&self.setup) && self.turns.has_decided()) {
             self.doubts.failed(self.leader(self.decided.height.saturating_add(1)));
         }

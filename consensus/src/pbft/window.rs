@@ -1,4 +1,4 @@
-//! The voting window above the stable block, and the view-change report that covers it.
+//! Limits the heights at which a member votes to a window above the *stable* block, its last durable checkpoint.
 //!
 //! A member's view-change report must contain a final block, and a prepared certificate for every later height at which
 //! the member has cast a commit vote. A report has room for a limited number of certificates, so the member votes only

@@ -1,4 +1,4 @@
-//! The write-ahead rules of PBFT.
+//! Specifies which records must be durable before each PBFT message is sent.
 
 use super::{Commit, Message, Pbft, PrePrepare, Prepare, Record, View, Vote};
 use crate::engine::WriteAheadRules;

@@ -5,7 +5,7 @@ use crate::replication;
 /// A deliberate bug that only tests can enable. Each forks the chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// A member acts on its suspicion without waiting for the view service.
+    /// A member removes suspected peers from the view itself, without waiting for the view service (the root group).
     SkipsViewService,
     /// A restarted primary leads under its previous ballot.
     ReusesAttempt,

@@ -8,7 +8,7 @@
 //! The normal case is [`crate::replication`], with the whole [`View`] as its quorum. The primary reports unresponsive
 //! backups in a [`Suspicion`], and a backup reports an unresponsive primary. On the first report in a view, the root
 //! group creates a new view without the suspects and with the reporter as primary. The host passes that view to the
-//! engine once it is sealed.
+//! engine once a quorum of the root group has signed the execution result that contains the view.
 //!
 //! The new primary promises a ballot of the new view, and proposes its log again. From then on it refuses the old
 //! primary. That stops the old primary from deciding blocks and serving strict reads, because both need every member of

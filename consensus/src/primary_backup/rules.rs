@@ -7,7 +7,8 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::{ValidatorIndex, View};
 
-/// A view and an attempt. A restarted primary uses a new attempt, because it may have sent blocks that it never wrote.
+/// Identifies one period of a primary's leadership. A restarted primary increments `attempt`, because it may have sent
+/// blocks under its previous ballot that never reached its own disk.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct Ballot {
     /// The view's number.

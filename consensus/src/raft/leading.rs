@@ -26,7 +26,8 @@ struct Progress {
     unanswered: VecDeque<Height>,
     /// The commit height last sent to the follower.
     sent_commit: Height,
-    /// Whether the follower needs truncated entries. If so, only the next heartbeat resumes probing, not a late reply.
+    /// Whether the follower needs entries that the leader has discarded. If so, probing pauses until the next
+    /// heartbeat, even if a late reply arrives.
     needs_truncated: bool,
     /// The time of the follower's last reply.
     heard: Tick,
@@ -116,8 +117,8 @@ impl Raft {
             false => progress.next.checked_sub(1),
         };
         let Some(prev) = below.and_then(|below| self.log.at(below)) else {
-            // The `prev` entry is truncated. Later probes start from the end of the log, since the follower may fill
-            // the gap with sealed blocks.
+            // The `prev` entry has been discarded. The follower may fill the gap from its peers' ledgers, so later
+            // probes start from the end of the log.
             progress.is_replicating = false;
             progress.needs_truncated = true;
             progress.next = self.log.last().height.saturating_add(1);
@@ -128,7 +129,7 @@ impl Raft {
         self.send_append(member, append);
     }
 
-    /// Tells a follower to fetch sealed blocks, because the entries that it needs are truncated.
+    /// Tells a follower to catch up from its peers' ledgers, because this log no longer has the entries that it needs.
     fn send_gone(&mut self, member: ValidatorIndex) {
         if self.gone_limit.is_due(member, self.now, self.setup.base_timeout / 2) {
             self.send_to(member, Message::Gone(self.log.root().height));
@@ -289,7 +290,7 @@ impl Raft {
         self.log.chain.turn(self.commit, self.term(), is_first)
     }
 
-    /// Appends a new block with the host's payload, unless the turn is stale.
+    /// Appends a new block with the host's payload, unless the payload request `turn` is out of date.
     pub(super) fn propose(&mut self, turn: &Turn, draft: Draft) {
         if self.wanted.take_if(|wanted| wanted.is_place_of(turn)).is_none() {
             return;

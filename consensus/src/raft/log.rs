@@ -22,7 +22,7 @@ impl Log {
         Point { height: header.height, term: if id == self.base { 0 } else { header.tag }, id }
     }
 
-    /// The stable parent of the lowest entry.
+    /// The committed block just below the log's first entry.
     pub(super) fn root(&self) -> Point {
         self.point(self.chain.root())
     }

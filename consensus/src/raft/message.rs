@@ -29,7 +29,7 @@ pub enum Message {
     Appended(Appended),
     /// The leader is about to stop, and asks the receiver to campaign at once (`TimeoutNow` in the thesis).
     HandOver(Term),
-    /// The leader has truncated its log up to this height, so the receiver must fetch sealed blocks.
+    /// The leader has discarded its log up to this height, so the receiver must catch up from its peers' ledgers.
     Gone(Height),
 }
 

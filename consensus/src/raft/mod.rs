@@ -13,7 +13,8 @@
 //!   Block ids form a hash chain, so equal ids imply equal logs up to that height.
 //! - A follower has the host validate an entry before appending it, unless the entry is already committed.
 //! - Election timers and heartbeats run only while there is work, so an idle group is quiet.
-//! - There are no snapshots or membership changes. Sealed blocks replace snapshots, and an epoch's committee is fixed.
+//! - There are no snapshots or membership changes. An epoch's committee is fixed. In place of a snapshot, a lagging
+//!   member fetches *sealed* blocks: those whose execution result a quorum has signed.
 //!
 //! # Normal case
 //!
@@ -116,7 +117,7 @@ use state::Recorded;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Committee, EngineKind, FaultModel, Height, SealedHeader, ValidatorIndex};
 
-/// The term and vote are rewritten after this many records, because their record blocks truncation of later entries.
+/// The term and vote are rewritten after this many records, because the log cannot be truncated past their last record.
 const REWRITE_AFTER: Seq = 8;
 
 /// A member's role in the current term.
@@ -140,7 +141,7 @@ pub struct Raft {
     durable: Seq,
     recorded: Recorded,
     log: Log,
-    /// The height of the newest stable block.
+    /// The height of the newest block that is durable in the ledger with a quorum-signed execution result.
     stable: Height,
     /// The highest height known to be committed.
     commit: Height,

@@ -1,4 +1,4 @@
-//! The write-ahead rules of Raft.
+//! Specifies which records must be durable before each Raft message is sent.
 
 use super::{Message, Raft, Record, Term};
 use crate::engine::WriteAheadRules;
@@ -19,8 +19,9 @@ impl WriteAheadRules for Raft {
         }
     }
 
-    /// Append acknowledgements are not checked: a seal may replace log entries, so the records alone cannot show that a
-    /// match is durable. A leader may send entries before persisting them, but its vote in that term must be durable.
+    /// Append acknowledgements are not checked, because they may cover blocks that the host fetched into the ledger,
+    /// which have no log record. A leader may send entries before persisting them, but its vote in that term must be
+    /// durable.
     fn is_durable(held: &Held, message: &Message) -> bool {
         match message {
             Message::RequestVote(request) => held.0.contains_key(&request.term),

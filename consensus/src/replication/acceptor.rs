@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Header, Height};
 
-/// The promise is rewritten after this many records, because its latest record blocks truncation of all later ones.
+/// The promise is rewritten after this many records, because the log cannot be truncated past the last promise record.
 const REWRITE_AFTER: Seq = 8;
 
 #[derive(Clone, Debug)]
@@ -18,7 +18,8 @@ pub(crate) struct Acceptor<B> {
     promised: B,
     /// The sequence numbers of the current promise's first record and of its latest rewrite.
     promise_records: Option<(Seq, Seq)>,
-    /// Each entry notes the highest ballot under which that block itself was accepted.
+    /// The accepted blocks, each with the highest ballot under which it was accepted directly, not through a
+    /// descendant.
     chain: Chain<B>,
     /// The chain is accepted under the promised ballot up to this height.
     accepted: Height,
@@ -219,7 +220,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         }
     }
 
-    /// Handles a new stable block. If the chain lacks that block, restarts the chain from that block and returns false.
+    /// Handles a new [stable block](super). If the chain lacks that block, restarts the chain there and returns false.
     pub(super) fn on_stable(&mut self, header: &Header) -> bool {
         if header.height <= self.stable {
             return true;

@@ -81,7 +81,8 @@ impl Inbox {
         (ready, unasked.collect())
     }
 
-    /// Drops the blocks that do not extend `agreed`, which changes when a sealed block overtakes the log.
+    /// Drops the waiting blocks that do not extend `agreed`, the highest accepted or chosen block. `agreed` can jump
+    /// ahead when the host catches up from its peers' ledgers.
     fn rebase(&mut self, agreed: Point) {
         while self.waiting.pop_front_if(|front| !agreed.is_parent_of(&front.block)).is_some() {}
     }

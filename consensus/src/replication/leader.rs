@@ -22,7 +22,7 @@ struct Progress {
     /// The height above which blocks were retransmitted since the last heartbeat. This prevents repeats, since the
     /// follower reports the same gap for every proposal after a lost one.
     rewound_to: Option<Height>,
-    /// Whether the follower needs truncated blocks. It gets no proposals until it has fetched them.
+    /// Whether the follower needs blocks that the leader has discarded. Proposals pause until it has caught up.
     is_far_behind: bool,
 }
 

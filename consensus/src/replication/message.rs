@@ -47,7 +47,7 @@ pub enum Message<B> {
     Chosen(B, Height),
     /// The sender has promised this higher ballot.
     Preempted(B),
-    /// The sender's log starts above this height, so the receiver must fetch sealed blocks.
+    /// The sender's log starts above this height, so the receiver must catch up from its peers' ledgers.
     Gone(Height),
 }
 
@@ -77,7 +77,8 @@ impl<B: Copy + Ord> Promised<B> {
         }
     }
 
-    /// Whether the message's ballot is durable. Blocks are not checked, because sealed blocks may have no record.
+    /// Whether the message's ballot is durable. Blocks are not checked, because those that the host fetched into the
+    /// ledger have no log record.
     pub(crate) fn allows(&self, message: &Message<B>) -> bool {
         match message {
             Message::Accept(Accept { ballot, .. })

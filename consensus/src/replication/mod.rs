@@ -11,7 +11,8 @@
 //! ```
 //!
 //! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's ballot is stored outside the header, whose tag is
-//! always 0, so a later ballot can propose the block again without changing its id.
+//! always 0, so a later ballot can propose the block again without changing its id. A block's record is kept until the
+//! block is *stable*: durable in the local ledger, with a quorum's signatures on its execution result.
 //!
 //! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under
 //! the same ballot. Accepting a different block at an occupied height drops the old block and its descendants. None

@@ -1,4 +1,5 @@
-//! A [`Cluster`] that checks strict reads by recording each member's [`Mark`] after every step.
+//! A [`Cluster`] that checks strict (linearizable) reads. A reader polls members for their [`Mark`], a height or round
+//! that bounds what may have been decided, and waits for the chain to reach it. Marks are recorded after every step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,7 +19,8 @@ use witan_types::{
 #[derive(Debug)]
 struct Read {
     height: Height,
-    /// The highest mark reached by the chain below `height`. A read that requires no more than this can miss the block.
+    /// The highest [`Mark`] reached by the chain below `height`. A read that waits only for this mark can miss the
+    /// block at `height`.
     stale: Mark,
     /// The lowest mark that each member has reported since the read began.
     lowest: Vec<Option<Mark>>,
@@ -90,7 +92,7 @@ impl Polls {
         marks::reached(self.kind, instance().epoch, tip)
     }
 
-    /// The required mark of each poll that has enough answers.
+    /// For each poll with enough answers, the [`Mark`] that the chain must reach before the read is served.
     fn required(&self, answers: &[Option<Mark>]) -> impl Iterator<Item = Mark> {
         self.quorums.iter().filter_map(move |(members, quorum)| {
             marks::required(members.iter().filter_map(|member| answers[member.at()]), *quorum)
