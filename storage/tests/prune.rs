@@ -1,4 +1,4 @@
-//! Pruning keeps everything at and above the floor, and reclaims the space below it.
+//! Pruning keeps everything at and above a height called the floor, and reclaims the space of older blocks.
 
 use crate::common::{GROUP, Model, commit_of, entry, open, parties, plain_commit, seal_of, tx_id};
 use proptest::prelude::*;
@@ -186,7 +186,7 @@ fn the_format_is_raised_by_the_first_deletion() {
     assert_eq!([0, 1].map(format_after), [3_u32, 4].map(u32::to_be_bytes));
 }
 
-/// `WITAN_WRITE_FIXTURE=1` writes the fixture if it is absent. It is never rewritten.
+/// `WITAN_WRITE_FIXTURE=1` writes the fixture if it is absent. An existing fixture is never rewritten.
 #[test]
 fn the_format_4_fixture_opens_whole_and_can_be_pruned_further() {
     let fixture = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ledger-4");

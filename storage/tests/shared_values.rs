@@ -1,4 +1,4 @@
-//! Large values, which the stored block and the state share with the block's changes.
+//! A large value is stored once, among its block's changes. The stored block and the state refer to that copy.
 
 use crate::prune::copy_database;
 use crate::snapshots::{GROUP, append, assert_matches, execute, ledger, model_of, noise, open, own, prune};
@@ -12,7 +12,8 @@ pub(crate) fn put(name: impl std::fmt::Display, value: Vec<u8>) -> Op {
     Op::Put { key: own(name), value }
 }
 
-/// Values on both sides of the threshold, and puts that are repeated, overwritten, undone or contained in another.
+/// Writes values below and above the minimum size for storage by reference. Some puts are repeated, overwritten or
+/// undone, and one value is contained in another.
 fn workload(height: Height) -> Vec<Vec<Op>> {
     vec![
         vec![put("hot", noise(height, 3_000)), put(format!("small{height}"), noise(height, 511))],
@@ -80,7 +81,7 @@ fn a_large_value_is_stored_once() {
     assert!(db.bytes().unwrap() < 6_000_000, "4 MB of values took {} bytes", db.bytes().unwrap());
 }
 
-/// `WITAN_WRITE_FIXTURE=1` writes the fixture if it is absent. It is never rewritten.
+/// `WITAN_WRITE_FIXTURE=1` writes the fixture if it is absent. An existing fixture is never rewritten.
 #[test]
 fn the_fixture_of_ledger_format_10_opens_whole() {
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/ledger-10");

@@ -1,4 +1,5 @@
-//! A real ledger on RocksDB: restarts from tree checkpoints, exports, installs, and receipts by reference.
+//! These tests run a real ledger on RocksDB. They cover restarts from tree checkpoints, snapshot export and install,
+//! and receipts that refer to stored values instead of copying them.
 
 use crate::prune::copy_database;
 use std::path::Path;
