@@ -13,7 +13,7 @@ fn main() {
     };
     println!("cargo::rustc-link-search=native={}", folder.display());
     println!("cargo::rustc-link-lib=rocksdb");
-    // A shared library loads the C++ runtime that it was built for.
+    // Only a static library needs the C++ runtime linked here. A shared library loads the runtime itself.
     if library.extension().is_some_and(|extension| extension == "a") {
         println!("cargo::rustc-link-lib=stdc++");
     }

@@ -29,7 +29,8 @@ fn before_the_next_turn_of_3() -> Height {
     turn.expect("it leads again in view 1") - 1
 }
 
-/// Delivers messages among `members` until all have decided height `goal`. Seals every eighth block.
+/// Delivers messages among `members` until all have decided height `goal`. Reports every eighth block as stable (on
+/// disk, with its execution result signed by a quorum), so that the voting window advances.
 fn run_to_height(stage: &mut Stage, members: &[usize], goal: Height) {
     while members.iter().any(|member| stage.status(*member).decided < goal) {
         let at = stage.pool.iter().position(|letter| letter.is_among(members)).expect("something is said");
@@ -197,7 +198,8 @@ fn a_member_that_lacks_blocks_stays_in_a_view_that_makes_progress() {
         stage.feed(2, Input::Timeout(Timer::Progress(0, height - 1)));
         assert_eq!((stage.view(2), stage.status(2).decided), (0, 100));
     }
-    // If peers have truncated the blocks, sealed blocks arrive instead. Each sealed block restarts the view timer.
+    // If peers have truncated the blocks, member 2 catches up from sealed blocks, whose execution results a quorum has
+    // signed. Each such block restarts the view timer.
     for height in 101..=102 {
         let header = stage.decided(0)[height - 101].header.clone();
         let before = stage.timers(2).len();

@@ -1,5 +1,7 @@
-//! PBFT's window. A view-change report holds prepared certificates for at most `WINDOW` heights, so a member must not
-//! vote at a height that it could not report, and must never send a truncated report.
+//! Tests PBFT's voting window: the `WINDOW` heights above a member's stable block (its newest durable block whose
+//! execution result a quorum has signed). A view-change message, or report, must hold a prepared certificate for each
+//! undecided height at which the member cast a commit vote, but has room for only `WINDOW` certificates. A member must
+//! therefore never vote beyond the window, nor send a truncated report.
 
 use crate::common::pbft::{Stage, leader};
 use crate::common::stage::{Drafts, Letter};
@@ -14,7 +16,7 @@ use witan_types::{Height, Scheme, SealedHeader};
 const DECIDER: usize = 0;
 /// The Byzantine member, which discards its records.
 const BYZANTINE: usize = 1;
-/// The member whose stable block stays at the base block.
+/// The member whose voting window does not advance, because it is told of no new stable block.
 const LAGGING: usize = 2;
 /// The member that misses view 1.
 const ABSENT: usize = 3;
@@ -38,8 +40,8 @@ fn fetch(stage: &mut Stage, member: usize) {
     stage.deliver(Letter::is_fetch);
 }
 
-/// The lagging member casts commit votes for a full window and fetches one more block. Then view 1 re-proposes the
-/// contested block.
+/// In view 0, `LAGGING` casts commit votes for its whole window, and fetches the block at `BEYOND`. Only `DECIDER`
+/// receives the prepares for block A at `CONTESTED`. View 1 then re-proposes A, beyond the window of `LAGGING`.
 fn repropose_beyond_the_window(stage: &mut Stage) {
     for height in base().height + 1..=CONTESTED {
         assert!(stage.draft(leader(0, height)));

@@ -48,7 +48,8 @@ fn wait(stage: &mut Stage, member: usize, beats: usize) -> Option<Suspicion> {
     stage.engine(member).suspicion()
 }
 
-/// Lets `backup` time out. If it reports a suspicion with `has_block` set, gives it a view without the suspects.
+/// Lets `backup` time out. If it then reports a suspicion with `has_block` set, acts as the view service and promotes
+/// the backup in a view that excludes the suspects.
 fn fail_over(stage: &mut Stage, backup: usize) {
     if let Some(suspicion) = wait(stage, backup, 20).filter(|it| it.has_block) {
         let view = View::first(stage.size()).after(stage.setup(backup).me, &suspicion.suspects);
@@ -89,8 +90,8 @@ fn a_closed_connection_shortens_the_wait_and_an_answer_withdraws_the_suspicion()
     assert_eq!(stage.engine(1).suspicion(), None);
 }
 
-/// The backup is promoted and decides a block, then restarts if `restarts` is set. The old primary's conflicting
-/// proposal reaches the new primary before the view is announced again.
+/// Member 1, the backup, is promoted and decides block A. It then restarts if `restarts` is set. The old primary sends
+/// it a conflicting block B. Only afterwards is member 1 told the new view again.
 fn deposed_primary_proposes(stage: &mut Stage, restarts: bool) {
     start(stage);
     fail_over(stage, 1);

@@ -22,8 +22,8 @@ fn two_candidates_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
     assert!(stage.leads(0) && stage.term(0) == 1 && stage.term(1) == 1);
 }
 
-/// Member 0 replicates a block to member 2, which never learns member 0's new commit index. If member 1 also leads, it
-/// then replicates its own block to member 2.
+/// Member 0 commits block A with member 2, which does not learn the new commit index. If member 1 also leads, it then
+/// replicates block B to member 2.
 fn both_append(stage: &mut Stage) {
     stage.draft(0);
     stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 2]) && !advances_commit(letter));
@@ -50,18 +50,18 @@ fn zero_decides(stage: &mut Stage) {
 #[test]
 fn an_entry_of_an_older_term_committed_by_counting_forks() {
     forks_only_under(PlantedFault::CommitOlderTerm, 5, |stage: &mut Stage| {
-        // Figure 8 of the Raft paper. (a) Member 0 leads, and its first block reaches only member 1.
+        // Figure 8 of the Raft paper. (a) Member 0 leads, and its block A reaches only member 1.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 1]);
         assert_eq!(stage.end(1), 101);
-        // (b) Members 2 and 3 elect member 4, which appends another block at that height but does not replicate it.
+        // (b) Members 2 and 3 elect member 4, which appends block B at A's height but does not replicate B.
         assert!(stage.elect(4, &[2, 3]));
         stage.draft(4);
-        // (c) Member 0 leads again. Its old block reaches a majority, but no entry of the current term follows it.
+        // (c) Member 0 leads again. A reaches a majority, but no entry of the current term follows it.
         assert!(stage.elect(0, &[1, 2]));
         stage.replicate(&[0, 1, 2]);
         assert_eq!(stage.end(2), 101);
-        // (d) Member 4 leads again, overwrites that block, and commits its own through an entry of the current term.
+        // (d) Member 4 leads again, overwrites A with B, and commits B through an entry of the current term.
         assert!(stage.elect(4, &[2, 3]));
         stage.append(4, &[2, 3, 4]);
         assert_eq!(stage.decided(4).len(), 2);
@@ -136,12 +136,12 @@ fn a_leader_that_lacks_what_was_committed_forks() {
 #[test]
 fn appending_without_matching_the_previous_entry_forks() {
     forks_only_under(PlantedFault::AppendWithoutMatch, 3, |stage: &mut Stage| {
-        // Members 0 and 1 each append a different block at the same height, and replicate neither.
+        // Member 0 appends block A, then member 1 appends block B at the same height. Neither block is replicated.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
         assert!(stage.elect(1, &[2]));
         stage.draft(1);
-        // Member 1 is re-elected. Its first append to member 0 names its own block as the previous entry.
+        // Member 1 is re-elected. Its first append to member 0 names B as the previous entry.
         assert!(stage.elect(1, &[2]));
         stage.append(1, &[0, 1]);
         assert_eq!(stage.decided(1).len(), 2);
@@ -152,7 +152,7 @@ fn appending_without_matching_the_previous_entry_forks() {
 #[test]
 fn applying_the_commit_index_to_unmatched_entries_forks() {
     forks_only_under(PlantedFault::CommitUnmatched, 3, |stage: &mut Stage| {
-        // Member 0 has an unreplicated block. Member 1 leads the next term, and proposes another at that height.
+        // Member 0 appends block A without replicating it. Member 1 is elected, and proposes block B at that height.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
         assert!(stage.elect(1, &[2]));
@@ -161,7 +161,7 @@ fn applying_the_commit_index_to_unmatched_entries_forks() {
         stage.draft(1);
         stage
             .deliver(|letter| letter.is_replication() && !letter.has_entries() && letter.is_between(&[0, 1]));
-        // Member 0 misses the new entry, but then receives a heartbeat whose commit index covers that height.
+        // Member 0 misses B, but then receives a heartbeat whose commit index covers B's height.
         stage.lose(|letter| letter.has_entries() && letter.to == 0);
         stage.replicate(&[1, 2]);
         assert_eq!(stage.decided(1).len(), 1);
@@ -206,7 +206,7 @@ fn a_new_leader_that_still_appends_its_predecessors_entries_forks() {
     forks_only_under(PlantedFault::LeaderTakesIn, 3, |stage: &mut Stage| {
         assert!(stage.elect(0, &[1, 2]));
         stage.append(0, &[0, 1, 2]);
-        // Member 0 transfers leadership to member 1 while member 1 is still validating member 0's block.
+        // Member 0 sends block A to member 1, which starts validating it. Member 0 then transfers leadership.
         stage.verdict = None;
         stage.now += BASE_TIMEOUT / 10;
         stage.append(0, &[0, 1]);
@@ -217,11 +217,11 @@ fn a_new_leader_that_still_appends_its_predecessors_entries_forks() {
         stage.feed(0, Input::Leaving);
         stage.deliver(|letter| !letter.is_replication());
         assert!(stage.leads(1));
-        // Member 1 now leads, and commits its own block at that height with member 2.
+        // Member 1 now leads, and commits block B at A's height with member 2.
         stage.verdict = Some(Verdict::Valid);
         stage.append(1, &[1, 2]);
         assert_eq!(stage.decided(1).len(), 2);
-        // Validation of the old block finishes only now. A leader must never overwrite its own log.
+        // Validation of A finishes only now. Member 1 must not replace B: a leader never overwrites its own log.
         stage.feed(1, Input::Validated(waiting, Verdict::Valid));
         stage.heartbeat(1);
         stage.replicate(&[0, 1]);

@@ -287,7 +287,7 @@ fn a_follower_that_needs_truncated_entries_catches_up_from_sealed_blocks() {
     run_heartbeats(&mut stage, 0);
     let needed = stage.behind(2).expect("it is behind");
     assert!(needed > 100 && needed < newest.height && stage.decided(2).is_empty());
-    // Member 2 fetches sealed blocks, after which normal replication resumes.
+    // Member 2 fetches sealed blocks (whose execution results a quorum has signed). Normal replication then resumes.
     stage.feed(2, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
     stage.now += BASE_TIMEOUT;
     run_heartbeats(&mut stage, 0);
@@ -310,14 +310,15 @@ fn a_leader_steps_down_on_a_sealed_block_of_a_later_term() {
 #[test]
 fn a_leader_steps_down_on_a_conflicting_sealed_block_of_an_earlier_term() {
     let mut stage = Stage::raft(3, None);
-    // Member 0 appends two blocks in term 1, and member 2 a conflicting block in term 2. In term 3, member 0 replicates
-    // its blocks to member 1.
+    // Member 0 appends blocks A1 and A2 in term 1. Member 2 appends a conflicting block B in term 2. In term 3, member
+    // 0 replicates A1 and A2 to member 1.
     assert!(stage.elect(0, &[1]));
     (0..2).for_each(|_| assert!(stage.draft(0)));
     assert!(stage.elect(2, &[1]) && stage.draft(2));
     assert!(stage.elect(0, &[1]));
     stage.replicate(&[0, 1]);
-    // In term 4, member 2's block replaces them. Member 0 learns of this only from the sealed block.
+    // In term 4, member 2 overwrites member 1's log and commits B. Member 0 learns of this only from B's seal, the
+    // execution result signed by a quorum.
     assert!(stage.elect(2, &[1]));
     stage.append(2, &[1, 2]);
     let first = stage.decided(2)[0].header.clone();
@@ -326,8 +327,8 @@ fn a_leader_steps_down_on_a_conflicting_sealed_block_of_an_earlier_term() {
     assert!(!stage.leads(0) && !stage.has_forked(), "1 no longer holds what it acknowledged");
 }
 
-/// Under load, a leader produces blocks faster than a follower can fetch them as sealed blocks, so a follower that
-/// relied on fetching would never catch up.
+/// The leader must replicate even entries that it has already executed and stored. Under load, it produces blocks
+/// faster than a follower can fetch them outside Raft, so a follower that relied on fetching would never catch up.
 #[test]
 fn a_slow_follower_gets_recent_stable_entries_from_the_leaders_log() {
     let mut stage = led_by_zero();

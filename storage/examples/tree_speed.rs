@@ -11,7 +11,7 @@ use witan_types::{GroupId, Hash, Key, sha256};
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// The number of blocks that fill the proof window.
+/// The number of blocks that fill the proof window: the recent heights at which keys can be proved.
 const FIRST_ROUNDS: usize = PROOF_WINDOW;
 /// The number of steady-state blocks, each of which evicts the oldest block from the window.
 const ROUNDS: usize = 300;

@@ -68,7 +68,7 @@ impl LedgerDb {
         Ok(LedgerDb { instance: Arc::new(instance), trees, on_failure })
     }
 
-    /// Checks a migrated instance, and drops the groups whose install was interrupted.
+    /// Checks a migrated instance, and deletes the data of each group whose snapshot install was interrupted.
     pub(crate) fn recover(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
         let db = LedgerDb::checked(instance, options)?;
         for group in ledger::installing(&db.instance)? {

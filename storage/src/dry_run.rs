@@ -28,7 +28,7 @@ pub fn check_log(dir: &Path, chain: ChainId) -> Result<(), StorageError> {
     }
 }
 
-/// Checks that the consensus log is not a copy.
+/// Checks that the consensus log is not a copy, such as a backup, which could lack recent votes.
 ///
 /// # Errors
 /// As [`Storage::require_original`](crate::Storage::require_original).
@@ -41,8 +41,8 @@ pub fn is_restoring(dir: &Path) -> bool {
     switch::is_switching(&dir.join(database::FOLDER))
 }
 
-/// Checks the ledger. Returns the root group's store for reading, or `None` if the database does not exist yet or
-/// startup would delete that group's incomplete install.
+/// Checks the ledger, and returns the root group's store for reading. Returns `None` if the database does not exist
+/// yet, or if the root group has a partly installed snapshot, which startup would delete.
 ///
 /// # Errors
 /// As [`LedgerDb::open`]. A running node can cause a transient error by deleting a file during the check.

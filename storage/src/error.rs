@@ -77,8 +77,8 @@ pub enum StorageError {
     OutOfOrder {
         /// The group.
         group: GroupId,
-        /// For a block, the height after the tip. For a seal, the highest valid height. For a rewind, the lowest valid
-        /// height.
+        /// When writing a block, the height after the tip. When writing a seal (a quorum-signed execution result), the
+        /// highest valid height. When rewinding the ledger, the lowest valid height.
         expected: Height,
         /// The height given.
         got: Height,

@@ -1,4 +1,5 @@
-//! Space allocation in a page file: reference-counted extents, best fit, and merging of free neighbours.
+//! Allocates space in a state tree's page file, as reference-counted extents (contiguous ranges). Allocation is best
+//! fit, and adjacent free extents are merged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ pub(crate) struct Extents {
     used: BTreeMap<u32, (u32, u32)>,
     /// The length of each free extent below `end`, by offset.
     free: BTreeMap<u32, u32>,
-    /// The same extents as (length, offset).
+    /// The free extents as (length, offset), for best-fit search.
     by_length: BTreeSet<(u32, u32)>,
     end: u32,
 }

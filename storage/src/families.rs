@@ -34,14 +34,14 @@ pub(crate) const FAMILIES: [Family; 11] = [
     (HEADERS, Shape::Small),
 ];
 
-/// The current state: each key's newest entry, or a reference to that entry in [`CHANGES`]. Also holds the undo records
-/// for recent blocks' changes to reserved keys.
+/// The current state: each key's newest entry, or a reference to that entry in [`CHANGES`]. Also holds undo records,
+/// which revert recent blocks' changes to reserved keys (the keys of the ledger's internal records).
 pub(crate) const STATE: &str = "state";
 /// Each block's changes, keyed by height. An item is a key with its new entry, its deletion or a list delta. Reserved
 /// keys are omitted, because their history is never queried.
 pub(crate) const CHANGES: &str = "changes";
-/// The history index: maps a key and an inverted height to an item of that block's changes. Of a key's versions below
-/// the pruning floor, only the newest remains (unless it is a deletion), with its entry stored in the index itself.
+/// The history index: maps a key and a height (inverted, to sort newest first) to an item in [`CHANGES`]. Pruning keeps
+/// only a key's newest version from the pruned blocks, unless that is a deletion, and moves its entry into the index.
 pub(crate) const HISTORY: &str = "history";
 /// Compressed blocks by height, without the values that are in [`CHANGES`]. Formats below 11 omit only large values.
 pub(crate) const BLOCKS: &str = "blocks";
@@ -53,7 +53,7 @@ pub(crate) const TRANSACTIONS: &str = "transactions";
 pub(crate) const ACCOUNTS: &str = "accounts";
 /// Execution outcomes, keyed by height.
 pub(crate) const OUTCOMES: &str = "outcomes";
-/// Seals, keyed by height.
+/// Seals (execution outcomes signed by a quorum), keyed by height.
 pub(crate) const SEALS: &str = "seals";
 /// Block headers, keyed by height.
 pub(crate) const HEADERS: &str = "headers";

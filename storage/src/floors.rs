@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use witan_types::{GroupId, Height};
 
-/// Each group's durable floor: its lowest unpruned height. Never set a floor that a power failure could revert.
+/// Each group's floor: its lowest unpruned height. Raise a floor here only once it is durable, because compaction
+/// irreversibly drops the index entries below it.
 #[derive(Clone, Default)]
 pub(crate) struct Floors(Arc<RwLock<BTreeMap<GroupId, Height>>>);
 

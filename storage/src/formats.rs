@@ -29,13 +29,13 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: REPAIR_LEDGER, passes: &[] },
     ],
 };
-/// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
+/// The format of a pruned ledger, which records its lowest unpruned height and stores some values in the history index.
 pub(crate) const PRUNED_LEDGER: u32 = 4;
 /// The format of a ledger that started from a snapshot, or whose receipts store read values by reference.
 pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
 /// The format of a ledger with blocks or records of protocol version 2.
 pub(crate) const EPOCH_LEDGER: u32 = 6;
-/// The format of a ledger with blocks or records of slot moves.
+/// The format of a ledger with blocks or records of slot moves, which transfer part of the key space between shards.
 pub(crate) const MOVE_LEDGER: u32 = 7;
 /// The format of a ledger with actions or records that mention Paxos, primary-backup or primary-backup views.
 pub(crate) const FAILOVER_LEDGER: u32 = 8;

@@ -288,7 +288,7 @@ fn open_without_torn_end(
     open().or_else(|error| end.put_back().and(Err(error)))
 }
 
-/// Rejects the column families of other versions, on which RocksDB would fail to open without a useful message.
+/// Rejects an instance with unknown column families. RocksDB would reject it too, but without a useful message.
 fn refuse_unknown_families(
     dir: &Path,
     role: Role,

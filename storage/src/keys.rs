@@ -119,7 +119,7 @@ pub(crate) fn decode_height(bytes: &[u8]) -> Option<Height> {
     Some(Height::from_be_bytes(bytes.get(GROUP_BYTES..)?.try_into().ok()?))
 }
 
-/// The key of a record of a block's items. `first` is the index of the record's first item.
+/// The key of a record that packs several of a block's receipts or changes. `first` is the index of its first item.
 pub(crate) fn item(group: GroupId, height: Height, first: u32) -> Vec<u8> {
     join(group, &[&height.to_be_bytes(), &first.to_be_bytes()])
 }
@@ -162,7 +162,8 @@ pub(crate) fn record(group: GroupId, epoch: Epoch, seq: u64) -> Vec<u8> {
     join(group, &[&epoch.0.to_be_bytes(), &seq.to_be_bytes()])
 }
 
-/// The consensus log's key for an epoch's stable height: the ledger height that made the truncated records obsolete.
+/// The key under which the consensus log stores an epoch's stable height. The log has been truncated on the assumption
+/// that the ledger durably holds the blocks up to that height.
 pub(crate) fn stable(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"stable".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }

@@ -1,4 +1,5 @@
-//! One group's ledger on disk: an atomic write per block, and the reads that serve queries.
+//! Stores one group's ledger on disk, and serves queries on it. Each block is written atomically. Its *seal*, the
+//! execution result signed by a quorum, is written separately.
 
 mod changes;
 mod check;
@@ -51,7 +52,7 @@ use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
 /// Metadata key prefix: the height of a group's newest block. All metadata is in the default column family.
 const TIP: &[u8] = b"tip";
-/// Metadata key prefix: the height of a group's newest sealed block.
+/// Metadata key prefix: the height of a group's newest sealed block (a quorum has signed its execution result).
 const SEALED_TIP: &[u8] = b"sealed";
 
 /// Metadata key prefix: a group's floor (its lowest unpruned height). Absent until the group is pruned or installed
@@ -201,7 +202,8 @@ impl LedgerStore {
             .or_else(|| uses_epochs(commit).then_some(EPOCH_LEDGER))
             .or(has_references.then_some(SNAPSHOT_LEDGER));
         let raises_format = stored_format < format;
-        // The lock keeps a concurrent pruning step from lowering the format again.
+        // Pruning also writes the format number. Holding its lock keeps it from overwriting this number with a lower
+        // one.
         let floors = raises_format.then(|| self.trees.lock_floors());
         if let Some(format) = format.filter(|_| floors.is_some()) {
             self.instance.require_format(&mut batch, format)?;
@@ -215,7 +217,7 @@ impl LedgerStore {
         self.or_report(self.snapshot().read_oldest_changes())
     }
 
-    /// Atomically writes the seals and raises the sealed tip. `next` is the height after the tip.
+    /// Atomically writes the seals and raises [`SEALED_TIP`]. `next` is the height after the newest stored block.
     fn write_seals(&self, next: Height, seals: &[Seal]) -> Result<(), StorageError> {
         let Some(highest) = seals.iter().map(|seal| seal.outcome.height).max() else { return Ok(()) };
         if highest >= next {
@@ -311,9 +313,9 @@ fn is_of_protocol(key: &Key, entry: &Entry, protocol: u32) -> bool {
     Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(protocol)
 }
 
-/// Whether an entry shows that protocol version 5 is in use, in which case that version's ops can appear in blocks,
-/// receipts and messages. A shard created at version 5 has no such entry, but the root group does, and both share one
-/// database and format number.
+/// Whether an entry shows that protocol version 5 is in use, so that its ops can appear in blocks, receipts and
+/// messages. A shard created at version 5 has no such entry. The root group's entry covers that shard, because all
+/// groups share one database and format number.
 fn is_of_leases(key: &Key, entry: &Entry) -> bool {
     match Record::of(key) {
         Some(Record::OwnEpoch) => protocol_of(entry) >= Some(LEASES_PROTOCOL),

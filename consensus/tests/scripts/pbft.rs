@@ -29,7 +29,7 @@ use witan_types::{Header, Height, QuorumSignatures, Signature, ValidatorIndex};
 impl Told for Pbft {
     const VIEW: &'static str = "v";
 
-    /// Names a block by height alone: every tag is 0, and a re-proposed block keeps its id.
+    /// Names a block by height alone. PBFT headers carry no view (`tag` is 0), so a re-proposed block keeps its id.
     fn block_name(header: &Header) -> String {
         format!("{}", header.height)
     }

@@ -42,7 +42,7 @@ pub struct Play<E: Told> {
     prints_payload_requests: bool,
     /// Each member's records so far, so that new records can be printed as changes.
     disks: Vec<Vec<(Seq, E::Record)>>,
-    /// Each member's latest sealed and durable block.
+    /// Each member's latest block that is durable and sealed (a quorum has signed its execution result).
     stable: BTreeMap<usize, Header>,
     /// The first block that any member decided at each height. Restarts do not clear this.
     chain: BTreeMap<Height, BlockId>,

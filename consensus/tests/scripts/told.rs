@@ -85,8 +85,7 @@ impl Names {
         self.by_id.get(&id).map_or("?", String::as_str)
     }
 
-    /// A block's name. If `view`, which a certificate claims for the block, differs from the block's own round or view,
-    /// the result also shows `view`.
+    /// Names a block that a certificate places in `view`. Appends "as of `view`" if the block is from another view.
     pub fn claimed(&self, id: BlockId, view: u64) -> String {
         let name = self.of(id);
         let own = self.by_name.get(name).filter(|_| name != "base").map_or(0, |header| header.tag);

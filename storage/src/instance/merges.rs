@@ -12,13 +12,14 @@ use rocksdb::LiveFile;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// The number of runs in a limited merge.
+/// The number of sorted runs that one compaction merges while disk space is short.
 const WIDTH: usize = 8;
-/// A run larger than `available space / ROOM_SHARE` is frozen, so that three concurrent merges fit on the disk.
+/// Compaction skips a run larger than `available space / ROOM_SHARE`, so that three concurrent merges fit on the disk.
 const ROOM_SHARE: u64 = 4 * WIDTH as u64;
-/// A run is also frozen above this size, because every limited merge rewrites the previous one's output.
+/// While space is short, compaction also skips runs above this size. Each merge rewrites the previous merge's output,
+/// so merges would otherwise keep growing.
 const MAX_RUN_BYTES: u64 = 256 * 1024 * 1024;
-/// A family with more runs than this still has a compaction backlog from an earlier limit.
+/// A family with more runs than this is still compacting the backlog that built up while space was short.
 const SETTLED_RUNS: usize = 32;
 /// A percentage that no real size ratio reaches, and that RocksDB can multiply by a size without overflow.
 const UNREACHED_PERCENT: i32 = 1_000_000;
@@ -102,7 +103,7 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
     for (name, shape, usual) in
         families.iter().filter_map(|(name, shape)| Some((*name, *shape, shape.merging()?)))
     {
-        // An earlier process may have left frozen runs.
+        // Before a restart, a shortage of space may have left many runs uncompacted. They must not stall writes now.
         let inherited = if limits.contains_key(name) { 0 } else { level_zero_files(instance, name) };
         let old = limits.entry(name).or_default();
         if *old == Limit::default() && inherited <= SETTLED_RUNS && instance.table_bytes(name) <= room {

@@ -76,8 +76,9 @@ impl LedgerStore {
         self.or_report(self.snapshot().try_visit_changes(height, visit));
     }
 
-    /// A key's entry after the block at `height`, or its newest entry if `height` is above the tip. Below the floor the
-    /// result is meaningless, so callers that read old heights must check the floor afterwards.
+    /// A key's entry after the block at `height`, or its newest entry if `height` is above the tip. The result is
+    /// meaningless below the floor (the lowest unpruned height). Pruning runs concurrently, so callers that read old
+    /// heights must check the floor after the read.
     pub fn entry_at(&self, key: &Key, height: Height) -> Option<Entry> {
         self.or_report(self.snapshot().read_entry_at(key, height))
     }

@@ -22,7 +22,7 @@ pub(crate) fn tips(instance: &Instance) -> Result<Vec<(GroupId, Height)>, Storag
     by_group(instance, TIP)?.into_iter().map(decode).collect()
 }
 
-/// The groups whose install is incomplete.
+/// The groups whose snapshot install is incomplete.
 pub(crate) fn installing(instance: &Instance) -> Result<Vec<GroupId>, StorageError> {
     Ok(by_group(instance, INSTALLING)?.into_iter().map(|(group, _)| group).collect())
 }

@@ -1,4 +1,4 @@
-//! Checkpoints of a group's state tree, which spare a restart from rebuilding it.
+//! Saves checkpoints of a group's state tree, so that a restart need not rebuild the tree.
 
 use super::LedgerStore;
 use crate::error::StorageError;

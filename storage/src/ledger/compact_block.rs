@@ -17,7 +17,8 @@ use witan_types::{Block, Height, IdentifiedTransaction, Key, Op, Signature};
 /// Starts a compact block. It cannot be confused with the length prefix of a plain block, or with the
 /// [shared values](super::shared_values) tag.
 pub(super) const TAG: [u8; 4] = [0xFE, 0xFF, 0xFF, 0xFF];
-/// Special holes: `END` ends the block, and `SIGNATURE` stands for the next signature. Other holes index the changes.
+/// A hole is the number stored in place of omitted bytes. `END` ends the block, and `SIGNATURE` stands for the next
+/// signature. Any other number is the index of the change that holds the omitted value.
 const END: u32 = u32::MAX;
 const SIGNATURE: u32 = u32::MAX - 1;
 /// Shorter values stay inline, because a hole would save no space.
@@ -117,7 +118,8 @@ fn take_counted<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     bytes.split_off(..length)
 }
 
-/// Rebuilds a block's encoding by filling the holes. `values` holds the new bytes of each of the block's changes.
+/// Rebuilds a block's encoding by reinserting the omitted signatures and values. `values[i]` holds the bytes that the
+/// block's change `i` wrote.
 fn join(mut pieces: &[u8], mut signatures: &[u8], values: &[Option<Vec<u8>>]) -> Option<Vec<u8>> {
     let mut encoding = Vec::with_capacity(pieces.len() + signatures.len());
     loop {
@@ -141,7 +143,7 @@ impl LedgerSnapshot<'_> {
         let signatures = take_counted(&mut stored).ok_or_else(|| store.instance.malformed("block"))?;
         self.visit_items(CHANGES, height, |mut item| {
             take_counted(&mut item).ok_or_else(|| store.instance.malformed("change"))?;
-            // A list delta does not decode as an entry, but no hole refers to a list.
+            // A list delta does not decode as an entry. That is harmless, because `encode` never omits a list.
             values.push(match borsh::from_slice(item) {
                 Ok(Some(Entry { value: Value::Bytes(bytes), .. })) => Some(bytes),
                 _ => None,

@@ -42,7 +42,7 @@ impl Compressor {
     }
 }
 
-/// Appends an LZ4 block without matches, which every release reads like any other.
+/// Appends `bytes` uncompressed, as an LZ4 block of literals only, so that readers need no special case.
 fn push_literals(output: &mut Vec<u8>, bytes: &[u8]) {
     let in_token = u8::try_from(bytes.len()).unwrap_or(u8::MAX).min(MORE_IN_TOKEN);
     output.push(in_token << 4);

@@ -38,7 +38,7 @@ pub struct Installer<'a> {
     store: &'a LedgerStore,
     head: Head,
     tree: TreeBuilder,
-    /// Keys with the heights of their versions and their encoded entries.
+    /// The entries buffered for the next table file: (key, height of the entry's version, encoded entry).
     run: Vec<(Key, Height, Vec<u8>)>,
     run_bytes: usize,
 }
@@ -51,7 +51,8 @@ impl LedgerStore {
     pub fn begin_install(&self, rules: &Rules, head: Head) -> Result<Installer<'_>, StorageError> {
         let floors = self.trees.lock_floors();
         let mut batch = self.deletion()?;
-        // Readers check the floor after reading, so a read that races with the deletion reports "pruned".
+        // Raise the floor (the lowest unpruned height) in the same batch. Readers check it after reading, so a read
+        // that races with the deletion reports "pruned".
         batch.put(self.meta_key(FLOOR), head.block.block.header.height.to_be_bytes());
         batch.put(self.meta_key(INSTALLING), []);
         let is_later = head.block.block.header.epoch > witan_types::Epoch(1)
@@ -83,7 +84,7 @@ impl LedgerStore {
         let table = self.table_path();
         remove_if_present(&table).map_err(|error| StorageError::from_io(&error, &table))?;
         self.instance.write(self.deletion()?, true)?;
-        // The next attempt needs the space of the ingested tables.
+        // Compact now to free the disk space of the deleted data, which the next install needs.
         let (start, end) = keys::group_range(self.group);
         for family in [STATE, HISTORY] {
             self.instance.db().compact_range_cf(self.instance.family(family), Some(&start), Some(&end));
@@ -162,7 +163,7 @@ impl Installer<'_> {
         self.tree.add(&entries)?;
         for (key, entry) in entries {
             self.run_bytes += key.0.len() + entry.size() + ENTRY_OVERHEAD;
-            // Cap the height: an entry that arrived in a slot move carries a height from another group's chain.
+            // Cap the height: an entry that was moved here from another shard carries a height of that shard's chain.
             let height = entry.version.height().min(self.head.block.block.header.height);
             self.run.push((key, height, entry.encode()));
         }
@@ -179,8 +180,8 @@ impl Installer<'_> {
         let versions = run.iter().filter(|(key, ..)| !key.is_reserved());
         let history =
             versions.map(|(key, height, entry)| (keys::history(store.group, key, *height), entry.as_slice()));
-        // RocksDB refuses an empty table, and only user keys have history. They sort after reserved keys, so the last
-        // key shows whether the run has any.
+        // Skip empty tables, which RocksDB refuses. The history table holds only user keys. Those sort after reserved
+        // keys, so the run has user keys exactly if its last key is one.
         let has_versions = run.last().map(|(key, ..)| !key.is_reserved());
         has_versions
             .map_or(Ok(()), |_| store.ingest((STATE, Shape::State), state))
