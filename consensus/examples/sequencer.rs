@@ -44,7 +44,7 @@ impl Wire for Retry {
 #[derive(Debug)]
 struct Sequencer {
     setup: Setup,
-    /// The leader's blocks by record number. A real engine truncates them when they are stable.
+    /// The leader's blocks by record number. A real engine truncates them once `Input::Stable` reports them.
     log: BTreeMap<Seq, Arc<Block>>,
     durable: Seq,
     decided: Height,
@@ -179,7 +179,8 @@ impl Engine for Sequencer {
     }
 }
 
-/// Checks all laws with two members. Such a group need not survive a permanent crash, which this engine cannot.
+/// Checks all laws with two members. This engine cannot survive a permanent crash, and the laws do not require that of
+/// so small a group.
 pub(crate) fn check(seed: u64) {
     Subject::<Sequencer>::default().obeys_the_laws(2, seed);
 }

@@ -1,7 +1,7 @@
-//! An engine's statements that wait for a remote signer.
+//! Queues an engine's statements (such as votes) for a remote signer. An unsigned statement is called *blank*.
 //!
 //! A statement is offered for signing only once its record is durable. Otherwise a power failure could leave the signer
-//! with a promise that the engine has forgotten, and the signer would refuse its view changes for good.
+//! with a promise that the engine has forgotten, and the signer would refuse the engine's view changes for good.
 
 use crate::engine::{Seq, Unsigned};
 use std::collections::VecDeque;

@@ -1,4 +1,5 @@
-//! The crash-fault engines' in-memory log: all blocks above the stable block, and some older ones for slow members.
+//! The crash-fault engines' in-memory log: all blocks above the stable block, and some older ones for slow members. A
+//! block is *sealed* once a quorum has signed its execution result, and *stable* once it is also locally durable.
 
 use crate::engine::{Seq, Turn};
 use std::collections::BTreeMap;

@@ -59,7 +59,8 @@ pub struct Setup {
     pub key: SecretKey,
     /// The block from which the epoch starts. It counts as round, view and term 0, whatever its tag.
     pub base: Header,
-    /// The newest block that is sealed and locally durable, initially `base`. It is the root of the block tree.
+    /// The newest block that is sealed (a quorum has signed its execution result) and locally durable, initially
+    /// `base`. It is the root of the block tree.
     pub stable: Header,
     /// The seal that proves `stable` to peers, or `None` for the epoch's base.
     pub stable_seal: Option<Seal>,
@@ -210,7 +211,8 @@ pub struct Unsigned {
     /// The bytes to sign, domain included.
     #[borsh(deserialize_with = "witan_types::codec::bounded_bytes::<{ Unsigned::MAX_BYTES }, _>")]
     pub bytes: Vec<u8>,
-    /// For a HotStuff vote, the round that it locks (at least the parent block's), which `bytes` omits. Otherwise 0.
+    /// For a HotStuff vote, the round on which the voter locks: at least the parent block's round. The signer cannot
+    /// read it from `bytes`. 0 for other statements.
     pub lock: u64,
 }
 
@@ -239,10 +241,11 @@ pub enum Input<E: Engine> {
     Validated(BlockId, Verdict),
     /// All records up to and including this sequence number are durable.
     Durable(Seq),
-    /// This block is sealed, and both the block and its state are locally durable. The host reports every block of the
-    /// epoch, in height order. No other input truncates the log.
+    /// This block is sealed (a quorum has signed its execution result), and both the block and its state are locally
+    /// durable. The host reports every block of the epoch, in height order. No other input truncates the log.
     Stable(SealedHeader),
-    /// Whether the host has pending work. View timers run only then, or while the engine has an undecided block.
+    /// Whether the host has pending work. View timers run only while it does, or while the engine has an undecided
+    /// block.
     Pending(bool),
     /// The given peer has executed more blocks, and this node is not catching up. The engine should query that peer,
     /// because messages may have been lost and an idle engine has no timer running.
@@ -251,7 +254,8 @@ pub enum Input<E: Engine> {
     Leaving,
     /// The connection to this member has closed, so it has probably stopped.
     Disconnected(ValidatorIndex),
-    /// The root group has sealed this view of the epoch. Only engines under [`FaultModel::Failover`] receive it.
+    /// The root group, acting as the view service, has finalized this view of the epoch. Only engines under
+    /// [`FaultModel::Failover`] receive it.
     View(View),
     /// The connected peers that take part in [vote collection](crate::fanout). The host reports every change of this
     /// set, but only in large groups.
@@ -379,7 +383,8 @@ pub trait Engine: Sized + Debug {
     /// The blocks that a message carries: the host checks their payload (client signatures) before `step` sees them.
     fn blocks(message: &Self::Message) -> Vec<&Arc<Block>>;
 
-    /// The block that a record holds. The host checks it against the recoveries of other groups.
+    /// The block that a record holds. The host checks it against other groups' recoveries (epochs imposed by an
+    /// operator).
     fn recorded_block(_record: &Self::Record) -> Option<&Arc<Block>> {
         None
     }
@@ -394,12 +399,13 @@ pub trait Engine: Sized + Debug {
         CommitNews::Absent
     }
 
-    /// The engine's progress, from which the host determines which statements it may skip.
+    /// The engine's progress, from which the host determines which incoming votes and timeouts are no longer needed.
     fn settled(&self) -> Settled {
         Settled::default()
     }
 
-    /// This member's [mark](crate::marks) for strict reads. With `None`, it does not answer polls for marks.
+    /// This member's [mark](crate::marks) for linearizable reads: an upper bound on the blocks that it has helped to
+    /// decide. With `None`, the member does not answer polls for marks.
     fn mark(&self) -> Option<Mark> {
         None
     }

@@ -1,8 +1,8 @@
-//! The recipients of votes and the pace of retransmissions, which both depend on the group's size.
+//! Chooses who receives a vote, and how often messages are retransmitted. Both depend on the group's size.
 //!
-//! In a small group every member broadcasts its votes. In a large one that takes too many messages, so a member sends
-//! them to a *collector*, which broadcasts the certificate. Retransmissions are always broadcast, so a faulty collector
-//! causes only a delay. Members that run an older release collect nothing and get every vote.
+//! In a small group every member broadcasts its votes. In a large group, broadcasts would take too many messages, so a
+//! member sends its votes to a *collector*, which broadcasts the certificate. Retransmissions are always broadcast, so
+//! a faulty collector causes only a delay. Members that run an older release collect nothing and get every vote.
 
 use crate::engine::{Setup, To};
 use std::time::Duration;
@@ -126,8 +126,9 @@ impl Backoff {
         if fanout.collects() { delay.max(shortest) } else { shortest }
     }
 
-    /// Extends a view timeout while retransmissions back off, so that the fallback broadcast has time to work.
-    /// Otherwise a slow group would time out after every block, and view changes are its most expensive operation.
+    /// Extends a view timeout while retransmissions back off, so that members have time to bypass a faulty collector by
+    /// broadcasting their votes. Otherwise a slow group would time out after every block, and view changes are its most
+    /// expensive operation.
     pub(crate) fn extend(
         &self,
         setup: &Setup,

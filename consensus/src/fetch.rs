@@ -1,5 +1,7 @@
 //! Fetching of missing blocks from peers, shared by the BFT engines. A member needs every block that a quorum has
-//! certified, and all its ancestors down to the newest stable block.
+//! certified, and all its ancestors down to the newest [stable](crate::engine::Input::Stable) block. Peers' engines
+//! drop older blocks, so the host must fetch those as *sealed* blocks, with a quorum's signatures on the execution
+//! result.
 
 use crate::engine::{Instance, Rejected, Seq, Tick};
 use crate::pacing::RateLimit;
@@ -124,8 +126,9 @@ impl Fetching {
         None
     }
 
-    /// Moves detached blocks into the tree where possible. If too many remain, evicts the lowest, since sealed blocks
-    /// fill the gap from below. If the buffer is full, returns the height up to which sealed blocks are needed.
+    /// Moves detached blocks into the tree where possible. If too many remain, evicts the lowest, since the host fills
+    /// the gap from below with sealed blocks. If `detached` is full, returns the height up to which sealed blocks are
+    /// needed.
     pub(crate) fn attach(&mut self, tree: &mut Tree) -> Option<Height> {
         let root = tree.root().height;
         // Ascending, so parents come first.
@@ -174,7 +177,7 @@ impl Fetching {
         self.detached.iter().filter(|(_, kept)| kept.seq.is_none()).map(|((height, _), _)| *height)
     }
 
-    /// The height up to which sealed blocks are needed, if the buffer is full and would evict further fetched blocks.
+    /// The height up to which sealed blocks are needed, if `detached` is full and would evict further fetched blocks.
     fn sealed_needed(&self) -> Option<Height> {
         let is_full = self.unrecorded().count() >= MAX_DETACHED_BLOCKS;
         self.unrecorded().next().filter(|_| is_full).map(|lowest| lowest.saturating_sub(1))
@@ -205,7 +208,7 @@ impl Fetching {
     }
 
     /// Retries the request for each missing block, with the next peer. Unlike [`Fetching::ask`], this also fetches
-    /// while the buffer is full: if no block in the gap is decided, no sealed blocks will arrive to fill it.
+    /// while `detached` is full: if no block in the gap is decided, no sealed blocks will arrive to fill it.
     pub(crate) fn ask_again(
         &mut self,
         tree: &Tree,

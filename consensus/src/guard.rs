@@ -2,8 +2,8 @@
 //!
 //! The guard signs only statements that it can parse. For each key and group, it keeps enough history to refuse any
 //! statement that could [conflict](crate::equivocation::conflict) with an earlier one. Its rules are a subset of the
-//! engines' own, so it never refuses a node that is the key's only user and requests signatures in the order of
-//! [`Engine::unsigned`](crate::engine::Engine::unsigned).
+//! engines' own, so it never refuses a node, provided that the node is the key's only user and requests signatures in
+//! the order of [`Engine::unsigned`](crate::engine::Engine::unsigned).
 //!
 //! The host must store [`Guard::take_changes`] durably before it releases a signature.
 
@@ -123,7 +123,7 @@ impl Guard {
         Guard { planted: Planted::one(fault), ..self }
     }
 
-    /// Allows a request and remembers its statement. The caller has checked that it holds the key.
+    /// Allows a request and remembers its statement. The caller has checked that the signer holds the key.
     ///
     /// # Errors
     /// The reason to refuse it. The guard is then unchanged.

@@ -40,8 +40,8 @@
 //! share [`fetch`] and `tree.rs` (missing blocks and the block tree of the BFT engines), `chain.rs` (the log of the
 //! crash-fault engines), [`replication`] (the normal case of Paxos and primary-backup), `pacing.rs` (backoff and rate
 //! limits), [`fanout`] (vote collection in large groups), [`statement`] (what a host needs to skip surplus votes),
-//! [`marks`] (the rule for reads without a block), `verify.rs` (common message checks) and `planted.rs` (the hook for
-//! mutants, which only tests can enable).
+//! [`marks`] (the rule for linearizable reads that order no block), `verify.rs` (common message checks) and
+//! `planted.rs` (the hook for mutants, which only tests can enable).
 //!
 //! With a remote signer, the BFT engines persist their statements unsigned (`blanks.rs`), and the signer's [`guard`]
 //! decides whether to sign them.

@@ -10,7 +10,7 @@
 //! | HotStuff | the round of the lock, which both commit rules raise | a Byzantine quorum |
 //! | PBFT | the highest height that is decided, or has this member's commit vote in any view | a Byzantine quorum |
 //! | Raft, Paxos | the height of the last log entry | a majority |
-//! | Primary-backup | the height of the last log entry | all members of any sealed view |
+//! | Primary-backup | the height of the last log entry | all members of any view issued by the root group |
 //!
 //! Marks count only within one epoch. Unlike Raft's ReadIndex (Ongaro's thesis, section 6.4), the rule needs no leader.
 

@@ -26,8 +26,8 @@ pub(crate) fn spread(setup: &Setup, view: u64, timeout: Duration, thousandths: u
 
 /// The leaders whose last turn timed out, and whether each has sent a message since.
 ///
-/// They get shorter timeouts, so that a crashed member does not cost a full timeout in each of its turns. Members need
-/// not agree on this set: it affects only how long they wait, not what they may sign.
+/// These leaders get shorter timeouts, so that a crashed member does not cost a full timeout in each of its turns.
+/// Members need not agree on this set: it affects only how long they wait, not what they may sign.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Doubts {
     failed: BTreeMap<ValidatorIndex, bool>,

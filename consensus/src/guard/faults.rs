@@ -15,7 +15,7 @@ pub enum PlantedFault {
     StoresNothing,
     /// Two different execution results are signed for one height.
     SealsTwice,
-    /// A result is signed at a height that has left the window.
+    /// An execution result is signed at a height too old for the guard to remember.
     SealsBelowWindow,
     /// HotStuff: two proposals in a round.
     ProposesTwice,
@@ -25,19 +25,19 @@ pub enum PlantedFault {
     OrdersTwice,
     /// HotStuff: an order vote after a timeout.
     OrdersAfterTimeout,
-    /// HotStuff: a timeout below the lock of an order vote.
+    /// HotStuff: a timeout that reports a QC below the lock set by an order vote.
     IgnoresOrderLock,
-    /// HotStuff: a timeout below the lock of a vote.
+    /// HotStuff: a timeout that reports a QC below the lock set by a vote.
     IgnoresVoteLock,
     /// PBFT: two blocks prepared or committed at a height in a view.
     VotesTwiceAtHeight,
     /// PBFT: a vote in a view that was left.
     VotesInOldView,
-    /// PBFT: a vote at a height that has left the window.
+    /// PBFT: a vote at a height too old for the guard to remember.
     VotesBelowWindow,
     /// PBFT: a view change that omits a commit vote.
     HidesCommit,
-    /// PBFT: a view change that omits a commit vote at a height below the window.
+    /// PBFT: a view change that omits a commit vote at a height too old for the guard to remember.
     HidesDroppedCommit,
     /// PBFT: two different new-view messages for one view.
     AnnouncesTwice,

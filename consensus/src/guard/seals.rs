@@ -1,4 +1,4 @@
-//! The guard's rule for seal shares: one execution result per height.
+//! The guard's rule for seal shares (a validator's signatures on execution results): sign one result per height.
 
 use super::{PlantedFault, Refusal, Verdict};
 use crate::planted::Planted;
@@ -6,8 +6,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use witan_types::{Hash, Height};
 
-/// The number of heights whose execution results the guard remembers. A node requests shares at most this far above its
-/// durable seal, so any share that it loses in a power failure can be signed again.
+/// The number of heights whose execution results the guard remembers. A node requests shares at most this far above the
+/// newest quorum-signed result on its disk, so any share that it loses in a power failure can be signed again.
 pub const SEAL_WINDOW: Height = 64;
 
 /// The digest of the result at each height in the window.

@@ -34,7 +34,8 @@ pub enum Message {
     Fetch(Fetch),
     /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The reply to a fetch for a block that the sender does not hold, with the sender's stable height.
+    /// The reply to a fetch for a block that the sender does not hold, with the height up to which the sender has
+    /// dropped blocks from its tree.
     Gone(Height),
 }
 

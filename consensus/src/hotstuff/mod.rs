@@ -58,7 +58,7 @@
 //! [`Record::Safety`]. A block is written as a [`Record::Block`] before the member proposes it or votes for it. The
 //! host sends the message only when these records are durable, and only then does the member count its own vote. After
 //! a restart, the member resends its messages of the current round. Records are truncated as blocks become stable
-//! (sealed, and durable in the local ledger).
+//! (durable in the local ledger, and *sealed*: a quorum has signed their execution result).
 //!
 //! # Catching up
 //!
@@ -416,7 +416,8 @@ impl HotStuff {
         }
     }
 
-    /// Completes stateless verification: a round-0 QC has no signatures, so it must name this epoch's base block.
+    /// The check that stateless verification cannot make: a round-0 QC has no signatures, so it must name this epoch's
+    /// base block.
     fn matches_base(&self, qc: &QuorumCertificate) -> bool {
         qc.round != 0 || qc.block == self.base
     }

@@ -15,7 +15,8 @@ use crate::engine::PROPOSERS_A_MEMBER;
 use std::collections::VecDeque;
 use witan_types::{BlockId, Committee, Header, SignerSet, ValidatorIndex};
 
-/// One in this many of a member's turns is a trial, which it leads even if it is skipped. Trials are staggered.
+/// One in this many of a member's turns is a trial, which it leads even if it is skipped. Members' trials are staggered
+/// across rotations.
 pub const TRIAL_TURNS: u64 = 16;
 
 /// The round-robin leader of `round` in a committee of `size`, before any skipping.
@@ -24,7 +25,7 @@ pub fn home_of(round: Round, size: usize) -> ValidatorIndex {
 }
 
 /// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes. The first
-/// substitute changes with each rotation. A trial round has no substitutes.
+/// substitute changes with each rotation. A trial round (see [`TRIAL_TURNS`]) has no substitutes.
 pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = ValidatorIndex> + use<> {
     let size = size_of(committee.size());
     let turn = round / size;

@@ -48,8 +48,9 @@ impl HotStuff {
         }
     }
 
-    /// The lock to declare to the signer for `vote`. The round of the block's parent is not logged, so this is an upper
-    /// bound on that round, low enough that no later timeout reports a QC below the bound.
+    /// The lock to declare to the signer for `vote`. The round of the block's parent is not logged, so this returns an
+    /// upper bound on that round. The bound must not exceed the QC round in any later timeout, or the signer would
+    /// refuse that timeout.
     fn lock_of(&self, vote: &Vote) -> Round {
         let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
         let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);
@@ -87,7 +88,8 @@ impl HotStuff {
         }
     }
 
-    /// Sends and counts a statement that the signer has signed. A refused statement stays unsent but is still binding.
+    /// Sends and counts a statement that the signer has signed. A refused statement is never sent, but still limits
+    /// what this member may sign next.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let is_last =
             |engine: &HotStuff, kind| engine.blank(kind).is_some_and(|(_, it)| it.bytes == statement.bytes);

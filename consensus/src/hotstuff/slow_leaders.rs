@@ -1,9 +1,9 @@
 //! A shorter timeout for leaders that are much slower than their peers.
 //!
 //! A leader that proposes just before the timeout never fails, yet its one round can outlast all the others together.
-//! Each member therefore averages how long it waits under each leader, and puts an outlier on probation. There the
-//! leader either keeps the pace of the others, or times out and is skipped like any failed one. This is local policy:
-//! timing out is always safe.
+//! Each member therefore averages how long it waits under each leader, and puts an outlier on probation. Probation
+//! shortens the timeout, so the leader either keeps pace with the others, or times out and is skipped like any failed
+//! one. This is local policy: timing out is always safe.
 
 use super::certificate::Round;
 use crate::engine::Setup;
@@ -46,7 +46,7 @@ impl SlowLeaders {
         let average = self.averages.entry(leader).or_default();
         *average = average.saturating_sub(*average / SMOOTHING).saturating_add(sample / SMOOTHING);
         if waited > threshold && *average > threshold {
-            // The average is kept, so a single slow round after the probation starts a new probation.
+            // The average is kept, so once this probation ends, a single slow round triggers another.
             let rounds = PROBATION_ROTATIONS.saturating_mul(setup.committee.size() as u64);
             self.probation.retain(|(other, end)| *other != leader && round < *end);
             self.probation.push_back((leader, round.saturating_add(rounds)));

@@ -65,8 +65,8 @@ impl HotStuff {
     }
 
     /// Requests missing blocks that have not been requested yet. The block certified in the previous round may still be
-    /// in transit, because small votes often overtake their block. Its request waits for the fetch timer, unless a
-    /// proposal extends the block or this member leads the current round.
+    /// in transit, because small votes often overtake their block. That block is requested only when the fetch timer
+    /// fires, unless a proposal extends the block or this member leads the current round.
     pub(super) fn fetch_missing(&mut self) {
         let QuorumCertificate { round: certified_in, block: certified, .. } = self.state.high_qc;
         let round = self.state.round();
@@ -162,7 +162,8 @@ impl HotStuff {
         self.out.send.push((To::One(member), Message::Certificates(certificates)));
     }
 
-    /// Retransmits this round's messages and any undecided order vote. The host sends them only once they are durable.
+    /// Retransmits this round's messages and the last order vote, if its block is undecided. The host sends them only
+    /// once they are durable.
     pub(super) fn resend(&mut self, to: To) {
         let (state, round) = (&self.state, self.state.round());
         let timeout =

@@ -34,7 +34,8 @@ impl HotStuff {
         }
         let parent = self.tree.place(state.high_qc.block)?;
         let ancestors = self.tree.path_down(parent.id, self.decided.height);
-        // After a timeout, order votes may not reach a quorum, so the ancestors may need this block to become final.
+        // After a timeout, order votes may not reach a quorum, so the ancestors may become final only through this
+        // block, by the two-chain rule.
         let needed =
             state.opening_tc().is_some() || state.high_qc.round <= state.promises.highest_timeout_round;
         Some(Turn {

@@ -68,7 +68,8 @@ struct Node<E: Engine> {
     newest_turn: u64,
     /// The last height that was decided or fetched. A restart resets it to `durable`.
     last_decided: Height,
-    /// The height reached by fetching sealed blocks. Decisions up to it may arrive late, after waiting for an fsync.
+    /// The height reached by fetching sealed blocks. The engine's own decisions up to this height may still arrive,
+    /// because outputs wait for an fsync.
     fetched: Height,
     /// The height up to which the ledger has executed and flushed blocks.
     durable: Height,
@@ -97,7 +98,7 @@ pub struct Cluster<E: Engine> {
     work: bool,
     /// The blocks that any member has decided, by height.
     pub chain: BTreeMap<Height, Header>,
-    /// Whether hosts periodically report decided blocks as stable.
+    /// Whether hosts periodically report decided blocks as [`Input::Stable`], which lets engines truncate their logs.
     pub stabilises: bool,
     /// Messages sent.
     pub sent: u64,

@@ -84,8 +84,8 @@ impl<E: Engine> Subject<E> {
         cluster.gains(5, 120_000);
     }
 
-    /// Checks that a group split into halves without a quorum stalls for an hour, and resumes soon after the partition
-    /// heals. This does not apply under [`FaultModel::Failover`], where one half continues.
+    /// Splits the group for an hour into halves that both lack a quorum. The group must stall, and then resume soon
+    /// after the partition heals. This does not apply under [`FaultModel::Failover`], where one half continues.
     pub fn recovers_from_an_hour_apart(&self, size: usize, seed: u64) {
         assert_ne!(E::FAULTS, FaultModel::Failover, "one half would continue");
         let mut cluster = Cluster::new(self, size, seed, Weather::FAIR);

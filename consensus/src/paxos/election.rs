@@ -48,7 +48,7 @@ impl Paxos {
         self.lead_if_promised();
     }
 
-    /// Retransmits `Prepare` to each member whose report is incomplete.
+    /// Retransmits `Prepare` to each member that has not yet reported all its accepted blocks.
     pub(super) fn repeat_prepare(&mut self) {
         for member in self.others() {
             self.request_page(member);
@@ -86,7 +86,7 @@ impl Paxos {
     }
 
     /// Whether this acceptor still holds all blocks that it accepted above `height`. If some are truncated, tells the
-    /// candidate to fetch sealed blocks.
+    /// candidate to have its host fetch them.
     fn can_report(&mut self, candidate: ValidatorIndex, height: Height) -> bool {
         let root = self.log.acceptor.root();
         let can_report =

@@ -13,7 +13,7 @@ pub enum PlantedFault {
     IgnoresParents,
     /// A candidate leads with one promise too few.
     TooFewPromises,
-    /// A promise counts before its last page has arrived.
+    /// A promise counts before the last page of its accepted blocks has arrived.
     FirstPageSuffices,
     /// An acceptor promises although it has dropped blocks that the candidate lacks.
     ReportsPastTruncation,

@@ -35,9 +35,9 @@ pub enum Message {
 pub struct Promise {
     /// The promised ballot.
     pub ballot: Ballot,
-    /// The height in the `Prepare` that it answers.
+    /// The height in the `Prepare` that this promise answers.
     pub above: Height,
-    /// The next accepted blocks, each with the highest ballot under which it was accepted.
+    /// The accepted blocks from height `above + 1` on, each with the highest ballot under which it was accepted.
     #[borsh(deserialize_with = "bounded::<MAX_BLOCKS, _, _>")]
     pub accepted: Vec<(Ballot, Arc<Block>)>,
     /// Whether more blocks follow.

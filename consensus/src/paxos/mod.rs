@@ -19,8 +19,8 @@
 //!
 //! - A value is a block that names its parent, so a chain has no holes to fill with no-ops. Recovery stops at the first
 //!   height at which no reported block extends the chain.
-//! - An acceptor drops blocks once they are sealed. It refuses a candidate that lacks the dropped blocks, and that
-//!   candidate then fetches sealed blocks.
+//! - An acceptor drops blocks once they are *sealed*, meaning that a quorum has signed their execution result. It
+//!   refuses a candidate that lacks the dropped blocks, and that candidate then has its host fetch them.
 //! - Unlike in Raft, a member with an outdated log can lead, because it learns the missing blocks in phase one.
 //!   Recovered blocks are chosen directly under the new ballot, so the leader need not first add a block of its own.
 //!
@@ -65,7 +65,7 @@ pub type Record = replication::Record<Ballot>;
 
 #[derive(Clone, Debug)]
 enum Role {
-    /// Follows the leader of the promised ballot, which is `None` until that leader is heard from.
+    /// Follows the leader of the promised ballot. Holds `None` until that leader is heard from.
     Following(Option<ValidatorIndex>),
     /// Collects `Support` replies to a probe.
     Probing(BTreeSet<ValidatorIndex>),
@@ -201,7 +201,7 @@ impl Paxos {
 
     fn start(log: Replication<Paxos, Ballot>, planted: Planted<PlantedFault>) -> (Paxos, Outputs<Paxos>) {
         let mut pacemaker = Pacemaker::default();
-        // One member starts the epoch's first ballot without a full timeout.
+        // One member starts the epoch's first ballot without waiting for a full election timeout.
         let is_first =
             u64::from(log.setup.me.0) == log.setup.base.height % log.setup.committee.size().max(1) as u64;
         if is_first && log.acceptor.promised() == Ballot::default() {

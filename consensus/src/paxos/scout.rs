@@ -63,7 +63,8 @@ impl Scout {
         self.complete().filter_map(|report| report.chosen)
     }
 
-    /// The chain that the new leader must propose above `parent`, its last chosen block. `own` is its own report.
+    /// The chain that the new leader must propose above `parent`, its last chosen block. `own` lists the blocks that
+    /// the leader itself has accepted above `parent`.
     pub(super) fn recover(&self, mut parent: Point, own: &[(Ballot, Arc<Block>)]) -> Vec<Arc<Block>> {
         let others = self.complete().filter(|_| !self.planted.is(PlantedFault::IgnoresReports));
         let mut by_height: BTreeMap<Height, Vec<&(Ballot, Arc<Block>)>> = BTreeMap::new();

@@ -1,4 +1,5 @@
-//! Prepared certificates, and proofs of finality by a quorum's commit votes or by a seal.
+//! PBFT's certificates prove that a block is prepared or final. Finality is proved by a quorum's commit votes, or by a
+//! *seal*: a quorum's signatures on the block's execution result.
 
 use super::Pbft;
 use super::faults::Verifier;
@@ -13,9 +14,9 @@ use witan_types::{Header, QuorumSignatures, Seal, SealedHeader, SignerSet, Wire}
 pub enum Kind {
     /// A prepare: view, height, block. The leader's prepare is part of its pre-prepare.
     Prepare = 0,
-    /// A commit: view, height, block.
+    /// A commit vote: view, height, block.
     Commit = 1,
-    /// A view change: the requested view, the member's claims.
+    /// A view change: the requested view, the member's decided and prepared blocks.
     ViewChange = 2,
     /// A new view: view, digest of its reports and certificates.
     NewView = 3,
@@ -67,7 +68,7 @@ pub enum Finality {
     Base,
     /// A quorum cast commit votes for the block in one view.
     Commits(View, QuorumSignatures),
-    /// A quorum sealed the block's execution result (the low water mark of section 4.3).
+    /// A quorum signed the block's execution result. This acts as a stable checkpoint (PBFT paper, section 4.3).
     Seal(Seal),
 }
 
