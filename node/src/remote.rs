@@ -1,4 +1,4 @@
-//! The client for remote groups, which this node does not host.
+//! The client for remote groups, which this node does not host or is still catching up with.
 //!
 //! It queries their members in turn to submit transactions, look up their status and read state. Values and transaction
 //! outcomes are accepted only with a proof against a sealed block. Claims that cannot be proved need matching answers
@@ -218,7 +218,7 @@ impl RemoteGroups {
     fn connected_members(&self, group: GroupId) -> Vec<NodeId> {
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
         let mut nodes = self.topology.directory.get().serving_nodes(group);
-        nodes.retain(|node| connected.contains(node) && self.topology.counts(group, *node));
+        nodes.retain(|node| connected.contains(node) && self.topology.eligibility.get().counts(group, *node));
         nodes
     }
 
@@ -240,7 +240,7 @@ impl RemoteGroups {
     }
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {
-        if self.topology.is_abandoned(GroupId::ROOT) {
+        if self.topology.eligibility.get().is_abandoned(GroupId::ROOT) {
             return discarded(GroupId::ROOT);
         }
         let names = self.names(group).join(", ");
@@ -470,7 +470,7 @@ impl RemoteGroups {
     }
 
     /// The height below which a read would go back in time. A recovery resets it, because it may discard sealed blocks.
-    fn read_floor(&self, group: GroupId) -> Height {
+    pub(crate) fn read_floor(&self, group: GroupId) -> Height {
         let (recoveries, height) = lock(&self.newest).get(&group).copied().unwrap_or_default();
         if recoveries == self.recovery_count(group) { height } else { 0 }
     }

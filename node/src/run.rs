@@ -6,7 +6,7 @@ pub mod preflight;
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
-    ExpensiveReads, Handles, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads,
+    ExpensiveReads, Handles, MAX_STRICT_READS, NodeBackend, Stores, StrictRead, serve_strict_reads,
 };
 use crate::api::peer_queries;
 use crate::api::{gauges, readiness_log, rejoin, space_watch};
@@ -46,7 +46,7 @@ use crate::runtime::writers::Writers;
 use crate::signer::client::{self, Endpoint};
 use crate::state_sync::{Inboxes, Installer};
 use crate::tokens::TokenFiles;
-use crate::topology::{Stores, Topology, possible_groups};
+use crate::topology::{Topology, possible_groups};
 use background::Background;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -379,7 +379,6 @@ impl Starting<'_> {
             configured: self.config.p2p.peers.iter().map(|peer| peer.node).collect(),
             root: RootReach::default(),
             ledger: self.home.data_path().join("ledger"),
-            marks: Default::default(),
             tasks,
             claimed: self.hosted().into_iter().collect(),
             follow: self.config.node.follow.clone(),
@@ -500,10 +499,7 @@ impl Starting<'_> {
             chain: self.genesis.chain(),
             incarnation: self.incarnation,
             shared: Arc::clone(shared),
-            stores: Stores {
-                all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),
-                topology,
-            },
+            stores: Stores::new(storage, topology),
             remote: Arc::new(elsewhere),
             expensive: ExpensiveReads::new(),
             commands: peer_verifier.commands.clone(),

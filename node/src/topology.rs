@@ -1,12 +1,11 @@
 //! The directory and the hosted groups, which change while the node runs and which many threads read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 use witan_ledger::Directory;
-use witan_replica::Discounted;
-use witan_storage::LedgerStore;
+use witan_replica::Eligibility;
+use witan_types::GroupId;
 use witan_types::genesis::MAX_GROUP_IDS;
-use witan_types::{GroupId, NodeId};
 
 /// Every ID that a group may have. Peers can learn of a new shard before this node does.
 pub(crate) fn possible_groups() -> impl Iterator<Item = GroupId> {
@@ -52,10 +51,8 @@ pub(crate) struct Topology {
     pub(crate) hosted: Live<BTreeSet<GroupId>>,
     /// The shards that this node is about to host.
     pub(crate) opening: Live<BTreeSet<GroupId>>,
-    /// The hosted groups that must not be served, because a recovery has or may have discarded their blocks.
-    pub(crate) abandoned: Live<BTreeSet<GroupId>>,
-    /// The peers that are not known to be on this node's branch.
-    pub(crate) discounted: Live<Discounted>,
+    /// The host's verdicts. Only the event loop writes them, before it hosts a group or lets its ledger be changed.
+    pub(crate) eligibility: Live<Eligibility>,
 }
 
 impl Topology {
@@ -65,69 +62,11 @@ impl Topology {
             directory: directory.into(),
             hosted: hosted.into(),
             opening: Live::default(),
-            abandoned: Live::default(),
-            discounted: Live::default(),
+            eligibility: Live::default(),
         }
-    }
-
-    /// The root group answers for all shards, since remote and retired ones have no replica here.
-    pub(crate) fn is_abandoned(&self, group: GroupId) -> bool {
-        self.abandoned.get().iter().any(|it| [GroupId::ROOT, group].contains(it))
-    }
-
-    pub(crate) fn set_abandoned(&self, group: GroupId, is_abandoned: bool) {
-        if self.abandoned.get().contains(&group) != is_abandoned {
-            self.abandoned.update(|groups| {
-                groups.remove(&group);
-                groups.extend(is_abandoned.then_some(group));
-            });
-        }
-    }
-
-    /// Whether a peer may answer for a remote group.
-    pub(crate) fn counts(&self, group: GroupId, node: NodeId) -> bool {
-        !self.is_abandoned(GroupId::ROOT) && !self.discounted.get().contains(group, node)
     }
 
     pub(crate) fn hosts(&self, group: GroupId) -> bool {
         self.hosted.get().contains(&group)
-    }
-}
-
-/// The ledgers of the hosted groups.
-#[derive(Debug)]
-pub(crate) struct Stores {
-    /// A handle for the ledger of each possible group.
-    pub(crate) all: BTreeMap<GroupId, LedgerStore>,
-    pub(crate) topology: Topology,
-}
-
-impl Stores {
-    /// A hosted group's ledger, if it may be served.
-    pub(crate) fn get(&self, group: &GroupId) -> Option<&LedgerStore> {
-        self.even_abandoned(group).filter(|_| !self.topology.is_abandoned(*group))
-    }
-
-    /// A hosted group's ledger, for reports on this node itself.
-    pub(crate) fn even_abandoned(&self, group: &GroupId) -> Option<&LedgerStore> {
-        self.all.get(group).filter(|_| self.contains_key(group))
-    }
-
-    pub(crate) fn contains_key(&self, group: &GroupId) -> bool {
-        self.topology.hosts(*group)
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupId, &LedgerStore)> {
-        let hosted = self.topology.hosted.get();
-        self.all.iter().filter(move |(group, _)| hosted.contains(group))
-    }
-
-    /// The ledgers that may be served.
-    pub(crate) fn served(&self) -> impl Iterator<Item = (&GroupId, &LedgerStore)> {
-        self.iter().filter(|(group, _)| !self.topology.is_abandoned(**group))
-    }
-
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &GroupId> {
-        self.iter().map(|(group, _)| group)
     }
 }

@@ -151,10 +151,8 @@ impl AdminBackend for NodeAdmin {
             Some(_) => return Err(RpcError::parameter("path", "an absolute path")),
             None => self.ledgers.db.dir().with_file_name("latest.snapshot"),
         };
-        let (path, groups): (_, Vec<_>) = (
-            std::path::absolute(&path).unwrap_or(path),
-            self.backend.ledgers.stores.keys().copied().collect(),
-        );
+        let (path, groups): (_, Vec<_>) =
+            (std::path::absolute(&path).unwrap_or(path), self.backend.ledgers.stores.hosted());
         self.run("creating a snapshot", move |ledgers, report| {
             ledgers.create_snapshot(&groups, &path, report)
         })
@@ -179,7 +177,7 @@ impl AdminBackend for NodeAdmin {
                 // The server drops this future, and so `waiting`, when the caller disconnects.
                 let waiting = Arc::new(());
                 let request = Arc::downgrade(&waiting);
-                let groups: Vec<_> = self.backend.ledgers.stores.keys().copied().collect();
+                let groups: Vec<_> = self.backend.ledgers.stores.hosted();
                 let spooled = self.in_turn("creating a snapshot", move |ledgers, report| {
                     ledgers.for_request(request).spool_snapshot(
                         &groups,
@@ -212,8 +210,8 @@ impl AdminBackend for NodeAdmin {
     async fn debug_bundle(&self) -> Result<Value, RpcError> {
         let backend = &self.backend;
         let mut consensus = Vec::new();
-        for group in backend.ledgers.stores.keys() {
-            consensus.push(backend.consensus(*group).await?);
+        for group in backend.ledgers.stores.hosted() {
+            consensus.push(backend.consensus(group).await?);
         }
         Ok(json!({
             "version": backend.version(),

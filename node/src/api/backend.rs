@@ -27,7 +27,7 @@ mod tracker;
 mod views;
 
 pub(crate) use expensive::ExpensiveReads;
-pub(crate) use ledgers::Ledgers;
+pub(crate) use ledgers::{Ledgers, Stores};
 pub(crate) use strict::{MAX_STRICT_READS, StrictRead, serve_strict_reads};
 
 use crate::chaos::faults::Faults;
@@ -38,7 +38,7 @@ use crate::runtime::Command;
 use contracts::Contracts;
 use diagnosis::{Diagnosis, LockCache};
 use jsonrpsee::core::async_trait;
-use ledgers::across_moves;
+use ledgers::with_retries;
 use proofs::Prover;
 use reader::{Reader, Scanner};
 use simulate::Simulator;
@@ -169,6 +169,10 @@ impl NodeBackend {
             faults,
         }
     }
+
+    async fn read_expensive<T>(&self, read: impl Fn() -> Result<T, RpcError> + Sync) -> Result<T, RpcError> {
+        with_retries(|| self.ledgers.expensive.run(&read)).await
+    }
 }
 
 #[async_trait]
@@ -214,11 +218,11 @@ impl Backend for NodeBackend {
     }
 
     async fn configuration(&self) -> Result<ConfigurationView, RpcError> {
-        self.ledgers.unless_installing(self.reader.read_configuration())
+        with_retries(|| async { self.reader.read_configuration() }).await
     }
 
     async fn block(&self, group: GroupId, at: At, txs: TransactionDetail) -> Result<BlockView, RpcError> {
-        self.reader.read_block(group, at, txs)
+        with_retries(|| async { self.reader.read_block(group, at, txs) }).await
     }
 
     async fn blocks(
@@ -228,33 +232,31 @@ impl Backend for NodeBackend {
         order: Order,
         limit: usize,
     ) -> Result<BlockSlice, RpcError> {
-        self.ledgers.expensive.run(|| self.reader.read_blocks(group, from, order, limit)).await
+        self.read_expensive(|| self.reader.read_blocks(group, from, order, limit)).await
     }
 
     async fn seal(&self, group: GroupId, height: Height) -> Result<SealView, RpcError> {
-        self.reader.read_seal(group, height)
+        with_retries(|| async { self.reader.read_seal(group, height) }).await
     }
 
     async fn light_block(&self, group: GroupId, at: At) -> Result<LightBlockView, RpcError> {
-        self.ledgers.expensive.run(|| self.prover.read_light_block(group, at)).await
+        self.read_expensive(|| self.prover.read_light_block(group, at)).await
     }
 
     async fn epoch(&self, group: GroupId, epoch: Option<Epoch>, prove: bool) -> Result<EpochView, RpcError> {
-        self.ledgers.unless_installing(self.prover.read_epoch(group, epoch, prove).await)
+        with_retries(|| self.prover.read_epoch(group, epoch, prove)).await
     }
 
     async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
-        self.ledgers
-            .unless_installing(self.ledgers.expensive.run(|| self.prover.read_epoch_links(from)).await)
+        self.read_expensive(|| self.prover.read_epoch_links(from)).await
     }
 
     async fn membership(&self) -> Result<MembershipView, RpcError> {
-        self.ledgers.unless_installing(self.ledgers.expensive.run(|| self.diagnosis.read_membership()).await)
+        self.ledgers.expensive.run(|| self.diagnosis.read_membership()).await
     }
 
     async fn signers(&self, from: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
-        self.ledgers
-            .unless_installing(self.ledgers.expensive.run(|| self.reader.read_signers(from, limit)).await)
+        self.read_expensive(|| self.reader.read_signers(from, limit)).await
     }
 
     async fn recover(&self, certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
@@ -267,19 +269,11 @@ impl Backend for NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        self.submitter
-            .submit_and_wait(Origin::Local, tx, wait, timeout)
-            .await
-            .and_then(|status| self.ledgers.if_kept(status))
+        self.submitter.submit_and_wait(Origin::Local, tx, wait, timeout).await
     }
 
     async fn submit_batch(&self, txs: Vec<SignedTransaction>) -> Vec<Result<TxStatusView, RpcError>> {
-        self.submitter
-            .submit_all(Origin::Local, txs)
-            .await
-            .into_iter()
-            .map(|status| self.ledgers.if_kept(status?))
-            .collect()
+        self.submitter.submit_all(Origin::Local, txs).await
     }
 
     async fn submit_from(
@@ -289,10 +283,7 @@ impl Backend for NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        self.submitter
-            .submit_and_wait(Origin::Client(client), tx, wait, timeout)
-            .await
-            .and_then(|status| self.ledgers.if_kept(status))
+        self.submitter.submit_and_wait(Origin::Client(client), tx, wait, timeout).await
     }
 
     async fn submit_batch_from(
@@ -300,18 +291,11 @@ impl Backend for NodeBackend {
         client: IpAddr,
         txs: Vec<SignedTransaction>,
     ) -> Vec<Result<TxStatusView, RpcError>> {
-        self.submitter
-            .submit_all(Origin::Client(client), txs)
-            .await
-            .into_iter()
-            .map(|status| self.ledgers.if_kept(status?))
-            .collect()
+        self.submitter.submit_all(Origin::Client(client), txs).await
     }
 
     async fn transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.ledgers
-            .unless_installing(self.tracker.read_transaction(id).await)
-            .and_then(|status| self.ledgers.if_kept(status))
+        with_retries(|| self.tracker.read_transaction(id)).await
     }
 
     async fn transactions(
@@ -321,21 +305,19 @@ impl Backend for NodeBackend {
         from: Option<Vec<ListFrom>>,
         limit: usize,
     ) -> Result<TransactionSlice, RpcError> {
-        self.ledgers.expensive.run(|| self.reader.list_transactions(account, group, from, limit)).await
+        self.read_expensive(|| self.reader.list_transactions(account, group, from.clone(), limit)).await
     }
 
     async fn simulate(&self, trial: Trial) -> Result<SimulationView, RpcError> {
-        self.ledgers.unless_installing(across_moves(|| self.simulator.simulate_trial(trial.clone())).await)
+        with_retries(|| self.simulator.simulate_trial(trial.clone())).await
     }
 
     async fn query_contract(&self, query: ContractQuery, at: At) -> Result<QueryView, RpcError> {
-        let run = || self.ledgers.expensive.run(|| self.contracts.query(&query, at));
-        self.ledgers.unless_installing(across_moves(run).await)
+        self.read_expensive(|| self.contracts.query(&query, at)).await
     }
 
     async fn estimate_contracts(&self, transaction: Transaction) -> Result<EstimateView, RpcError> {
-        let run = || self.ledgers.expensive.run(|| self.contracts.estimate(&transaction));
-        self.ledgers.unless_installing(across_moves(run).await)
+        self.read_expensive(|| self.contracts.estimate(&transaction)).await
     }
 
     async fn history(
@@ -353,7 +335,7 @@ impl Backend for NodeBackend {
         from: Option<(HistoryFrom, Option<HistoryOwner>)>,
         limit: usize,
     ) -> Result<(HistorySlice, Option<HistoryOwner>), RpcError> {
-        across_moves(|| self.ledgers.expensive.run(|| self.reader.read_history(&key, from, limit))).await
+        self.read_expensive(|| self.reader.read_history(&key, from, limit)).await
     }
 
     async fn evidence(&self, from: Option<EvidenceFrom>, limit: usize) -> Result<EvidenceSlice, RpcError> {
@@ -361,23 +343,20 @@ impl Backend for NodeBackend {
     }
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.ledgers
-            .unless_installing(
-                self.prover.prove_transaction(id).await.map(|status| self.tracker.flag_in_proof(status)),
-            )
-            .and_then(|status| self.ledgers.if_kept(status))
+        let status = with_retries(|| self.prover.prove_transaction(id)).await?;
+        self.ledgers.if_kept(self.tracker.flag_in_proof(status))
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
-        across_moves(|| self.reader.read_value(&key, at, prove)).await
+        with_retries(|| self.reader.read_value(&key, at, prove)).await
     }
 
     async fn slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        across_moves(|| self.prover.read_slot(slot, at, prove)).await
+        with_retries(|| self.prover.read_slot(slot, at, prove)).await
     }
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {
-        across_moves(|| self.reader.read_states(&keys, at)).await
+        with_retries(|| self.reader.read_states(&keys, at)).await
     }
 
     async fn strict_states(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
@@ -401,12 +380,8 @@ impl Backend for NodeBackend {
         limit: usize,
         at: At,
     ) -> Result<(ScanSlice, Option<u64>), RpcError> {
-        across_moves(|| {
-            self.ledgers
-                .expensive
-                .run(|| self.reader.read_scan((from.clone(), map), (&range, Order::Asc), limit, at))
-        })
-        .await
+        self.read_expensive(|| self.reader.read_scan((from.clone(), map), (&range, Order::Asc), limit, at))
+            .await
     }
 
     async fn scan_back(
@@ -416,12 +391,7 @@ impl Backend for NodeBackend {
         limit: usize,
         at: At,
     ) -> Result<(ScanSlice, Option<u64>), RpcError> {
-        across_moves(|| {
-            self.ledgers
-                .expensive
-                .run(|| self.reader.read_scan(from.clone(), (&range, Order::Desc), limit, at))
-        })
-        .await
+        self.read_expensive(|| self.reader.read_scan(from.clone(), (&range, Order::Desc), limit, at)).await
     }
 
     async fn scan_consistently(
@@ -434,15 +404,16 @@ impl Backend for NodeBackend {
     }
 
     async fn write_rules(&self) -> Result<witan_rpc::WriteRuleList, RpcError> {
-        self.ledgers.unless_installing(self.ledgers.expensive.run(|| self.reader.read_write_rules()).await)
+        self.read_expensive(|| self.reader.read_write_rules()).await
     }
 
     async fn moves(&self) -> Result<MoveList, RpcError> {
-        self.ledgers.unless_installing(self.ledgers.expensive.run(|| Ok(self.diagnosis.read_moves())).await)
+        self.ledgers.require_complete()?;
+        self.ledgers.expensive.run(|| Ok(self.diagnosis.read_moves())).await
     }
 
     async fn slot_load(&self, group: GroupId) -> Result<SlotLoad, RpcError> {
-        self.ledgers.unless_installing(self.ledgers.expensive.run(|| self.reader.read_slot_load(group)).await)
+        self.read_expensive(|| self.reader.read_slot_load(group)).await
     }
 
     fn shards(&self) -> Vec<ShardView> {
@@ -459,9 +430,7 @@ impl Backend for NodeBackend {
         from: Option<LockNext>,
         limit: usize,
     ) -> Result<LockSlice, RpcError> {
-        self.ledgers.unless_installing(
-            self.ledgers.expensive.run(|| self.reader.read_locks(group, from, limit)).await,
-        )
+        self.read_expensive(|| self.reader.read_locks(group, from.clone(), limit)).await
     }
 
     async fn in_doubt(
@@ -470,13 +439,11 @@ impl Backend for NodeBackend {
         other: GroupId,
         from: Option<Height>,
     ) -> Result<witan_rpc::InDoubtPage, RpcError> {
-        self.ledgers.unless_installing(
-            self.ledgers.expensive.run(|| self.reader.read_in_doubt(group, other, from)).await,
-        )
+        self.read_expensive(|| self.reader.read_in_doubt(group, other, from)).await
     }
 
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
-        across_moves(|| self.reader.read_account(account, at)).await
+        with_retries(|| self.reader.read_account(account, at)).await
     }
 
     async fn mempools(&self, group: Option<GroupId>) -> Result<Vec<MempoolView>, RpcError> {
@@ -496,6 +463,6 @@ impl Backend for NodeBackend {
     }
 
     async fn validators(&self, group: GroupId, at: At) -> Result<ValidatorSetView, RpcError> {
-        self.diagnosis.read_validators(group, at)
+        with_retries(|| async { self.diagnosis.read_validators(group, at) }).await
     }
 }

@@ -58,7 +58,7 @@ impl Sampler {
         }
         let levels: BTreeMap<NodeId, u32> = peers.iter().map(|peer| (peer.node, peer.suspicion)).collect();
         let mut former = std::mem::take(&mut self.validators);
-        let directory = backend.ledgers.stores.topology.directory.get();
+        let directory = backend.ledgers.directory();
         for validator in
             directory.validators().iter().filter(|validator| validator.node != backend.ledgers.node)
         {
@@ -73,7 +73,7 @@ impl Sampler {
     }
 
     fn slots(&mut self, backend: &NodeBackend) {
-        let directory = backend.ledgers.stores.topology.directory.get();
+        let directory = backend.ledgers.directory();
         let former = std::mem::replace(&mut self.shards, directory.shards().collect());
         for group in &self.shards {
             gauge!("witan_slots", "group" => group.to_string())
@@ -86,7 +86,7 @@ impl Sampler {
 }
 
 fn moves(backend: &NodeBackend) {
-    let (list, directory) = (backend.diagnosis.read_moves(), backend.ledgers.stores.topology.directory.get());
+    let (list, directory) = (backend.diagnosis.read_moves(), backend.ledgers.directory());
     let obstacles = list.items.iter().map(|it| &it.obstacle).chain(list.shards.iter().map(|it| &it.obstacle));
     gauge!("witan_slot_map_version").set(list.map_version as f64);
     gauge!("witan_moves_active").set(directory.active_moves().count() as f64);

@@ -65,8 +65,12 @@ pub(crate) async fn serve(
         let Ok(place) = Arc::clone(&places).acquire_owned().await else { return };
         let (backend, network) = (Arc::clone(&backend), network.clone());
         tokio::spawn(async move {
+            let (stores, group) = (&backend.ledgers.stores, query.group);
+            let before = stores.verdicts();
             let answer = backend.answer(from, query).await;
-            let answer = if backend.ledgers.shared.is_installing() { Answer::Busy } else { answer };
+            let is_withheld =
+                stores.topology.hosts(group) && stores.require_open_since(&before, group).is_err();
+            let answer = if is_withheld { Answer::Busy } else { answer };
             network.respond(token, wire::frame(wire::QUERIES, &answer.encode()));
             drop(place);
         });
@@ -76,7 +80,7 @@ pub(crate) async fn serve(
 impl NodeBackend {
     async fn answer(&self, from: NodeId, query: Query) -> Answer {
         let Query { group, what } = query;
-        if self.ledgers.stores.get(&group).is_none() {
+        if self.ledgers.require_readable(group).is_err() {
             // A member that has lost a retired shard's ledger never fetches it again.
             let is_gone =
                 matches!(what, QueryKind::Search(_)) && self.ledgers.remote.retired().any(|it| it == group);
@@ -88,24 +92,16 @@ impl NodeBackend {
                 self.tx_status(group, id).await.map_or(Answer::Busy, Answer::Stands)
             }
             QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
-            QueryKind::State { keys, at, at_least } => self.prover.prove_state(group, &keys, at, at_least),
+            QueryKind::State { keys, at, at_least } => {
+                self.prover.prove_state(group, &keys, at, at_least).unwrap_or(Answer::Busy)
+            }
             QueryKind::Search(search) => self.answer_search(group, &search).await,
             QueryKind::Ending(id) => {
-                let store =
-                    self.ledgers.stores.get(&group).filter(|_| self.ledgers.require_served(group).is_ok());
-                Answer::Ending(store.and_then(|store| reading::ending(store, &id)))
+                Answer::Ending(self.ledgers.stores.find(group, |store| reading::ending(store, &id)))
             }
             QueryKind::Space => Answer::LowSpace(self.disk.space().is_low),
             QueryKind::SpaceWhileLow => {
-                let is_validator = self
-                    .ledgers
-                    .stores
-                    .topology
-                    .directory
-                    .get()
-                    .validators()
-                    .iter()
-                    .any(|it| it.node == from);
+                let is_validator = self.ledgers.directory().validators().iter().any(|it| it.node == from);
                 let mut space = self.disk.space();
                 space.report(from, Some(is_validator));
                 Answer::LowSpace(space.is_low)
@@ -158,9 +154,10 @@ impl NodeBackend {
         }
     }
 
-    /// Returns a transaction's status, or `None` under overload. The read is expensive because a proof needs all
-    /// receipts of the block.
+    /// Returns a transaction's status, or `None` under overload or if this node cannot tell. The read is expensive
+    /// because a proof needs all receipts of the block.
     async fn tx_status(&self, group: GroupId, id: TxId) -> Option<TxStatus> {
+        let is_current = self.ledgers.require_current(group).is_ok();
         let traced = || Ok(self.traced_in(group, &id));
         if let Some(standing) = self.ledgers.expensive.run(traced).await.ok()? {
             return Some(standing);
@@ -174,20 +171,22 @@ impl NodeBackend {
             None if self.ledgers.shared.dropped(&id).is_some_and(|it| self.tracker.never_ran(it)) => {
                 TxStatus::Expired
             }
-            None => TxStatus::Unknown,
+            None if is_current => TxStatus::Unknown,
+            None => return None,
         })
     }
 
     /// Returns the stored status of a transaction that `group` coordinates.
     fn traced_in(&self, group: GroupId, id: &TxId) -> Option<TxStatus> {
-        let store = self.ledgers.stores.get(&group)?;
-        if let Some((height, receipt)) = store.find_transaction(id) {
-            let proved = self.prover.prove_receipt(group, height, receipt);
-            return Some(proved.map_or(TxStatus::Accepted, TxStatus::Ended));
-        }
-        let known = reading::coordinator_record(store, id)?;
-        let participants = known.participants.to_vec();
-        Some(TxStatus::Pending { since: known.since_height, participants })
+        self.ledgers.stores.find(group, |store| {
+            if let Some((height, receipt)) = store.find_transaction(id) {
+                let proved = self.prover.prove_receipt(group, height, receipt);
+                return Some(proved.map_or(TxStatus::Accepted, TxStatus::Ended));
+            }
+            let known = reading::coordinator_record(store, id)?;
+            let participants = known.participants.to_vec();
+            Some(TxStatus::Pending { since: known.since_height, participants })
+        })
     }
 
     fn part_of(
@@ -197,9 +196,11 @@ impl NodeBackend {
         id: &TxId,
         decision: Option<SentDecision>,
     ) -> Answer {
-        let Some(store) = self.ledgers.stores.get(&group) else { return Answer::Busy };
-        let heard = decision.is_some_and(|decision| reading::has_heard(store, coordinator, &decision.to));
-        Answer::Part { heard, step: on_wire(reading::step(store, coordinator, id, decision)) }
+        let part = self.ledgers.read(group, |store| {
+            let heard = decision.is_some_and(|decision| reading::has_heard(store, coordinator, &decision.to));
+            Ok(Answer::Part { heard, step: on_wire(reading::step(store, coordinator, id, decision)) })
+        });
+        part.unwrap_or(Answer::Busy)
     }
 }
 

@@ -48,7 +48,7 @@ impl Watch {
         // The ledger writer reports a disk that cannot be measured.
         let Ok(free_bytes) = self.storage.free_bytes() else { return };
         let threshold = self.config.refuse_below_bytes(self.storage.ledger_db().file_bytes());
-        let (backend, directory) = (&self.backend, self.backend.ledgers.stores.topology.directory.get());
+        let (backend, directory) = (&self.backend, self.backend.ledgers.directory());
         backend.disk.space().measure(free_bytes, threshold);
         let low = backend.disk.space().judge(backend.ledgers.node, &directory);
         if low == self.announced || backend.commands.try_send(Command::LowSpace(low.clone())).is_err() {
@@ -89,7 +89,7 @@ async fn poll_validators(backend: Arc<NodeBackend>) {
     let backend = &*backend;
     loop {
         sleep(POLL_INTERVAL).await;
-        let (directory, peers) = (backend.ledgers.stores.topology.directory.get(), backend.network.peers());
+        let (directory, peers) = (backend.ledgers.directory(), backend.network.peers());
         let (mut polls, mut absent) = (Vec::new(), BTreeSet::new());
         // A follower need not be connected to every validator.
         let is_validator = directory.validators().iter().any(|it| it.node == backend.ledgers.node);

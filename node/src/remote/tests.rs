@@ -430,10 +430,13 @@ fn members_on_another_branch_are_neither_counted_nor_asked() {
         (GroupId(1), 4, (true, true)),
     ] {
         let members = genesis().validators.into_iter().take(count);
-        topology.discounted.set(members.map(|it| (group, it.node)).collect::<witan_replica::Discounted>());
+        let discounted: witan_replica::Discounted = members.map(|it| (group, it.node)).collect();
+        topology.eligibility.set(witan_replica::Eligibility::from(discounted));
         assert_eq!((remote.reaches_quorum(GROUP), stage.read(None).is_ok()), expected);
     }
-    topology.set_abandoned(GroupId::ROOT, true);
+    let mut node = crate::runtime::groups::tests::RootHost::new();
+    node.host.step(node.now, GroupId::ROOT, witan_replica::Event::WasAbandoned);
+    topology.eligibility.set(Arc::clone(node.host.eligibility()));
     assert!(stage.read(None).unwrap_err().to_string().contains("discarded"));
 }
 

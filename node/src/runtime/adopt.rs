@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use witan_ledger::Directory;
 use witan_p2p::Network;
+use witan_replica::host::Host;
 use witan_replica::{GroupStatus, MessageVerifier};
 use witan_types::{FIRST_PROTOCOL, GroupId, Height, NEWEST_PROTOCOL, NodeId};
 
@@ -66,8 +67,6 @@ pub(crate) struct Adopter {
     pub(crate) follow: Follow,
     /// The ledger's folder.
     pub(crate) ledger: PathBuf,
-    /// Whether each group is marked there as abandoned, once its replica has reported.
-    pub(crate) marks: BTreeMap<GroupId, bool>,
 }
 
 /// The groups in whose latest epoch a node is a member, except those with a change in flight.
@@ -79,12 +78,18 @@ pub(crate) fn own_groups(directory: &Directory, node: NodeId) -> BTreeSet<GroupI
 }
 
 impl Adopter {
-    /// Withholds a group's ledger from clients, peers and backups, or releases it.
-    pub(super) fn set_abandoned(&mut self, group: GroupId, is_abandoned: bool) {
-        self.topology.set_abandoned(group, is_abandoned);
-        if self.marks.insert(group, is_abandoned) != Some(is_abandoned) {
-            mark_abandoned(&self.ledger, group, is_abandoned);
+    /// Publishes the host's verdicts, and persists those on its open replicas. Other groups keep their marks, which are
+    /// read when they open.
+    pub(super) fn publish_verdicts<R>(&self, host: &Host<R>) {
+        if self.lacks_verdicts(host) {
+            let verdicts = host.eligibility();
+            self.topology.eligibility.set(Arc::clone(verdicts));
+            host.groups().for_each(|(id, _)| mark_abandoned(&self.ledger, id, verdicts.is_abandoned(id)));
         }
+    }
+
+    pub(super) fn lacks_verdicts<R>(&self, host: &Host<R>) -> bool {
+        !Arc::ptr_eq(&self.topology.eligibility.get(), host.eligibility())
     }
 
     /// Adapts the admitted peers to the root replica's epoch and quorum.

@@ -169,7 +169,7 @@ impl EventLoop {
             self.step(GroupId::ROOT, event);
         }
         self.perform_actions();
-        // Reads are served from the published status, which alone says that a ledger is abandoned.
+        // Readers must know that a ledger is abandoned before the loop runs.
         self.changed = true;
         self.publish();
     }
@@ -189,6 +189,7 @@ impl EventLoop {
         self.timers.clear(id);
         self.closed.insert(id);
         self.shared.forget_flushed(id);
+        self.adopter.iter().for_each(|adopter| adopter.publish_verdicts(&self.host));
         self.writers.flush(barrier);
     }
 
@@ -216,7 +217,7 @@ impl EventLoop {
             let tenure = self.host.group(id).and_then(|group| group.proofs().tenure());
             let has_handoff = |moved| tenure.as_ref().is_some_and(|tenure| tenure.handoff(moved).is_some());
             let serves_history = groups::has_whole_history(self.host.directory(), id, has_handoff)
-                && !self.host.group(id).is_some_and(|group| group.is_abandoned());
+                && !self.host.eligibility().is_abandoned(id);
             tracing::info!(group = id.0, serves_history, "the shard is retired");
             self.host.retire(self.now(), id);
             self.perform_actions();
@@ -516,12 +517,7 @@ impl EventLoop {
         self.shared.beat();
         let now = self.now();
         let Tick(elapsed) = now.tick;
-        if let Some((adopter, root)) = self.adopter.as_ref().zip(self.host.group(GroupId::ROOT))
-            && adopter.topology.discounted.get() != root.discounted()
-        {
-            adopter.topology.discounted.set(root.discounted());
-            self.changed = true;
-        }
+        self.changed |= self.adopter.as_ref().is_some_and(|adopter| adopter.lacks_verdicts(&self.host));
         if !self.changed && elapsed.saturating_sub(self.published) < PUBLISH_INTERVAL {
             return;
         }
@@ -532,14 +528,13 @@ impl EventLoop {
                 self.meter.status(&status);
             }
             log_changes(self.shared.view(id).as_ref().map(|view| &view.status), &status);
-            if let Some(adopter) = &mut self.adopter {
-                adopter.set_abandoned(id, status.abandoned.is_some());
-                if id == GroupId::ROOT {
-                    adopter.on_root_status(&status);
-                }
+            if id == GroupId::ROOT {
+                self.adopter.iter_mut().for_each(|adopter| adopter.on_root_status(&status));
             }
             self.shared.publish(id, status, group.proofs());
         }
+        // After the views, so that a reopened ledger is not served with its former replica's proofs.
+        self.adopter.iter().for_each(|adopter| adopter.publish_verdicts(&self.host));
         self.close_retired();
         if measure {
             self.meter.network(&self.outbound.network().counters());

@@ -17,7 +17,7 @@ use witan_consensus::engine::Tick;
 use witan_ledger::absence::Subject;
 use witan_ledger::{BlockCommit, ProofWindow};
 use witan_p2p::LinkRoom;
-use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
+use witan_replica::host::state_sync::SyncProgress;
 use witan_replica::{GroupStatus, Notice, Now};
 use witan_rpc::view::ReadPoint;
 use witan_types::{GroupId, Height, NodeId, TxId};
@@ -148,11 +148,6 @@ impl Shared {
     /// A group's state sync, if it needs or fetches a snapshot.
     pub(crate) fn sync_progress(&self, group: GroupId) -> Option<SyncProgress> {
         lock(&self.sync_progress).get(&group).copied()
-    }
-
-    /// Whether a snapshot is replacing a group's ledger.
-    pub(crate) fn is_installing(&self) -> bool {
-        lock(&self.sync_progress).values().any(|progress| progress.phase == SyncPhase::Installing)
     }
 
     /// Forgets the latest flushed block of a group whose ledger is replaced.

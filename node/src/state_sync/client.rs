@@ -96,7 +96,7 @@ impl Client {
             if Instant::now() >= next_tick {
                 self.follow_topology();
                 // A lost node can use no snapshot, and its requests would hold back the peers' pruning.
-                let is_lost = self.installer.topology.is_abandoned(GroupId::ROOT);
+                let is_lost = self.installer.topology.eligibility.get().is_abandoned(GroupId::ROOT);
                 let peers = self.network.peers().into_iter().filter(|peer| peer.state_sync && !is_lost);
                 let (peers, db): (Vec<NodeId>, _) =
                     (peers.map(|peer| peer.node).collect(), &self.installer.ledgers.db);

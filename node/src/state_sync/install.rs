@@ -73,7 +73,6 @@ impl Installer {
                 }),
                 GroupTask::Rewind(group, height) => self.reopen(group, || self.rewind(group, height)),
                 GroupTask::Discard(group) => self.reopen(group, || {
-                    self.topology.set_abandoned(group, true);
                     server.forget(group);
                     self.discard(group)
                 }),

@@ -99,7 +99,8 @@ impl Server {
         let is_validator =
             self.ledgers.directory.get().validators().iter().any(|validator| validator.node == from);
         let mut state = self.state();
-        self.topology.abandoned.get().iter().for_each(|group| state.forget(*group));
+        let (hosted, verdicts) = (self.topology.hosted.get(), self.topology.eligibility.get());
+        hosted.iter().filter(|group| verdicts.is_abandoned(**group)).for_each(|group| state.forget(*group));
         let (response, build) = (
             state.respond(self.now(), (from, is_validator), request, || self.holdings()),
             state.take_build(),
@@ -128,9 +129,9 @@ impl Server {
             let store = self.ledgers.db.ledger(*group);
             Holding { group: *group, floor: store.floor(), sealed: store.sealed_tip() }
         };
-        let directory = self.ledgers.directory.get();
+        let (directory, verdicts) = (self.ledgers.directory.get(), self.topology.eligibility.get());
         let is_served =
-            |group: &&GroupId| !directory.is_retired(**group) && !self.topology.is_abandoned(**group);
+            |group: &&GroupId| !directory.is_retired(**group) && verdicts.may_serve_history(**group).is_ok();
         self.topology.hosted.get().iter().filter(is_served).map(holding).collect()
     }
 

@@ -24,12 +24,16 @@ pub(crate) struct Contracts {
     pub(super) cache: CodeCache,
 }
 
-/// The store and the block from which each slot is read.
-struct Slots<'a>(BTreeMap<u16, (&'a LedgerStore, ReadPoint)>);
+/// The state of some slots, each at its own block.
+struct Slots<'a> {
+    ledgers: &'a Ledgers,
+    points: BTreeMap<u16, ReadPoint>,
+}
 
 impl StateView for Slots<'_> {
     fn entry(&self, key: &Key) -> Option<Entry> {
-        self.0.get(&slot_of(key)).and_then(|(store, point)| store.entry_at(key, point.height))
+        let point = self.points.get(&slot_of(key))?;
+        self.ledgers.stores.find(point.group, |store| store.entry_at(key, point.height))
     }
 }
 
@@ -38,42 +42,50 @@ fn slot_of_contract(contract: &Account) -> u16 {
 }
 
 impl Contracts {
-    /// The block from which to read a contract's slot.
-    fn locate(&self, slot: u16, at: At) -> Result<(&LedgerStore, ReadPoint), RpcError> {
-        let point = self.ledgers.point(self.ledgers.server_of(slot), at)?;
-        self.ledgers.require_held(point, slot, at)?;
-        Ok((self.ledgers.store(point.group)?, point))
+    /// Runs contracts on these slots. A withheld key looks absent to them, so the result is then dropped.
+    fn with_slots<T>(
+        &self,
+        slots: impl IntoIterator<Item = u16>,
+        at: At,
+        run: impl FnOnce(&Slots<'_>) -> Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
+        let (ledgers, before) = (&*self.ledgers, self.ledgers.stores.verdicts());
+        let locate = |slot| {
+            let point = ledgers.point(ledgers.server_of(slot), at)?;
+            ledgers.require_held(point, slot, at).map(|()| (slot, point))
+        };
+        let view = Slots { ledgers, points: slots.into_iter().map(locate).collect::<Result<_, _>>()? };
+        let result = run(&view);
+        view.points.values().try_for_each(|it| ledgers.stores.require_open_since(&before, it.group))?;
+        result
     }
 
     pub(super) fn query(&self, asked: &ContractQuery, at: At) -> Result<QueryView, RpcError> {
         let ContractQuery { contract, method, input, signer } = asked.clone();
         let slot = slot_of_contract(&contract);
-        let (store, point) = self.locate(slot, at)?;
-        let block_ms = store.header(point.height).map_or(0, |header| header.time_ms);
-        // An idle shard's latest block may be old, and a deadline must pass all the same.
-        let time_ms =
-            if at == At::Latest { block_ms.max(self.ledgers.shared.clock.wall_ms()) } else { block_ms };
-        let view = Slots([(slot, (store, point))].into());
-        let result = query(&view, &self.cache, &Query { contract, method, input, signer, time_ms });
-        self.ledgers.require_retained(point.group, point.height)?;
-        let (failed_call, result) = (result.as_ref().err().map(|it| (*it).into()), result.ok());
-        let (fuel_used, output) = result.map(|it| (it.fuel_used, it.output.into())).unzip();
-        Ok(QueryView { output, fuel_used, failed_call, encoding: None, at: point, out_of_touch: false })
+        self.with_slots([slot], at, |view| {
+            let point = *view.points.get(&slot).ok_or_else(|| RpcError::internal("a slot has no block"))?;
+            let header = self.ledgers.read(point.group, |store| Ok(store.header(point.height)))?;
+            let block_ms = header.map_or(0, |header| header.time_ms);
+            // An idle shard's latest block may be old, and a deadline must pass all the same.
+            let time_ms =
+                if at == At::Latest { block_ms.max(self.ledgers.shared.clock.wall_ms()) } else { block_ms };
+            let result = query(view, &self.cache, &Query { contract, method, input, signer, time_ms });
+            self.ledgers.require_retained(point.group, point.height)?;
+            let (failed_call, result) = (result.as_ref().err().map(|it| (*it).into()), result.ok());
+            let (fuel_used, output) = result.map(|it| (it.fuel_used, it.output.into())).unzip();
+            Ok(QueryView { output, fuel_used, failed_call, encoding: None, at: point, out_of_touch: false })
+        })
     }
 
     pub(super) fn estimate(&self, transaction: &Transaction) -> Result<EstimateView, RpcError> {
-        let mut view = Slots(BTreeMap::new());
-        for contract in transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer)) {
-            let slot = slot_of_contract(&contract);
-            if !self.ledgers.remote.has(self.ledgers.server_of(slot)) {
-                let (store, point) = self.locate(slot, At::Latest)?;
-                view.0.insert(slot, (store, point));
-            }
-        }
-        let shard_of =
-            |contract: &Account| view.0.get(&slot_of_contract(contract)).map(|(_, point)| point.group);
-        let estimates =
-            estimate(&view, shard_of, &self.cache, transaction, self.ledgers.shared.clock.wall_ms());
+        let contracts = transaction.ops.iter().filter_map(|op| op.contract(&transaction.signer));
+        let is_hosted = |slot: &u16| !self.ledgers.remote.has(self.ledgers.server_of(*slot));
+        let slots = contracts.map(|it| slot_of_contract(&it)).filter(is_hosted);
+        let estimates = self.with_slots(slots, At::Latest, |view| {
+            let shard_of = |it: &Account| view.points.get(&slot_of_contract(it)).map(|point| point.group);
+            Ok(estimate(view, shard_of, &self.cache, transaction, self.ledgers.shared.clock.wall_ms()))
+        })?;
         let item = |Estimate { op, fuel, measured, failure }| {
             let ((fuel_used, withdraw), op) = (measured.unzip(), u8::try_from(op).unwrap_or(u8::MAX));
             EstimateItem { op, fuel, fuel_used, withdraw, failed_call: failure.map(Into::into) }
@@ -84,11 +96,12 @@ impl Contracts {
     /// A contract's events in one block, found through the index of its account.
     pub(super) fn emitted(
         &self,
+        store: &LedgerStore,
         contract: &Account,
         from: Position,
     ) -> Result<NewsSlice<ContractEvent>, RpcError> {
         let Position { group, height, index: skip } = from;
-        let (at, store) = (self.ledgers.point(group, At::Height(height))?, self.ledgers.store(group)?);
+        let at = self.ledgers.point(group, At::Height(height))?;
         let mut listed = store.transactions_at(contract, height);
         listed.retain(|it| it.ended == Ended::Applied);
         let receipts = if listed.is_empty() { Vec::new() } else { store.receipts(height) };

@@ -15,6 +15,18 @@ pub(super) fn not_started() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is starting".into() }
 }
 
+pub(super) fn installing() -> RpcError {
+    RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is installing a snapshot".into() }
+}
+
+pub(super) fn reopening() -> RpcError {
+    RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is reopening a ledger".into() }
+}
+
+pub(super) fn catching_up() -> RpcError {
+    RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is catching up with a shard".into() }
+}
+
 pub(super) fn needs_protocol(version: u32) -> RpcError {
     let detail = format!(
         "it needs protocol version {version}, which the network does not run or its validators do not all support"

@@ -1,13 +1,13 @@
 //! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
 use super::NodeBackend;
-use super::errors::not_started;
+use super::errors::{not_started, reopening};
 use super::ledgers::{is_syncing, lineage};
 use super::views::{has_expired, outcome_of, scan_item, size_of_value};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
+use witan_ledger::Directory;
 use witan_ledger::moves::{Handoff, Move, Role, Transfer};
-use witan_ledger::{Directory, Store as _};
 use witan_replica::host::state_sync::SyncPhase;
 use witan_rpc::parameter::At;
 use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, Lineage, NewsSlice, ShardHistory};
@@ -24,13 +24,13 @@ const SLICE_BYTES: usize = 1024 * 1024;
 
 impl Followed for NodeBackend {
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
-        let head = |group: GroupId, store: &LedgerStore| {
-            let tip = store.tip().ok_or_else(not_started)?;
+        let head = |group: GroupId| {
+            let tip = self.followed_tip(group)?.ok_or_else(not_started)?;
             self.ledgers.require_kept(group, tip).map(|()| (group, tip))
         };
         match group {
-            Some(group) => Ok([head(group, self.followed_store(group)?)?].into()),
-            None => self.ledgers.stores.iter().map(|(group, store)| head(*group, store)).collect(),
+            Some(group) => Ok([head(group)?].into()),
+            None => self.ledgers.stores.hosted().into_iter().map(head).collect(),
         }
     }
 
@@ -40,11 +40,7 @@ impl Followed for NodeBackend {
             directory.slots().ranges_of(*group).next().is_some()
                 || directory.active_moves().any(|it| it.plan.target == *group)
         };
-        self.ledgers
-            .remote
-            .groups()
-            .filter(has_keys)
-            .try_for_each(|group| self.followed_store(group).map(drop))
+        self.ledgers.remote.groups().filter(has_keys).try_for_each(|group| self.followed_tip(group).map(drop))
     }
 
     fn is_added(&self, group: GroupId) -> bool {
@@ -70,30 +66,31 @@ impl Followed for NodeBackend {
         height: Height,
         skip: u32,
     ) -> Result<NewsSlice<AccountTransaction>, RpcError> {
-        let at = self.ledgers.point(group, At::Height(height))?;
-        let store = self.ledgers.store(group)?;
-        let decided = store.transactions_at(account, height).into_iter().map(|listed| {
-            let (status, reason) = outcome_of(listed.ended);
-            AccountTransaction {
-                tx_id: listed.id,
-                status,
-                reason: reason.map(str::to_owned),
-                signer: listed.signer,
-                group,
-                height,
-                block_id: at.block_id,
-                next: Position { group, height, index: 0 },
-                generation: None,
-            }
-        });
-        let mut decided = decided.skip(as_count(skip));
-        let items: Vec<AccountTransaction> = decided.by_ref().take(SLICE_ITEMS).collect();
-        self.ledgers.require_changes(group, height)?;
-        Ok(NewsSlice { items, more: decided.next().is_some(), at })
+        self.read_news(group, height, |store| {
+            let at = self.ledgers.point(group, At::Height(height))?;
+            let decided = store.transactions_at(account, height).into_iter().map(|listed| {
+                let (status, reason) = outcome_of(listed.ended);
+                AccountTransaction {
+                    tx_id: listed.id,
+                    status,
+                    reason: reason.map(str::to_owned),
+                    signer: listed.signer,
+                    group,
+                    height,
+                    block_id: at.block_id,
+                    next: Position { group, height, index: 0 },
+                    generation: None,
+                }
+            });
+            let mut decided = decided.skip(as_count(skip));
+            let items: Vec<AccountTransaction> = decided.by_ref().take(SLICE_ITEMS).collect();
+            self.ledgers.require_changes(group, height)?;
+            Ok(NewsSlice { items, more: decided.next().is_some(), at })
+        })
     }
 
     fn emitted(&self, contract: &Account, from: Position) -> Result<NewsSlice<ContractEvent>, RpcError> {
-        self.contracts.emitted(contract, from)
+        self.read_news(from.group, from.height, |store| self.contracts.emitted(store, contract, from))
     }
 
     fn changed(
@@ -114,52 +111,52 @@ impl Followed for NodeBackend {
         Position { group, height, index: skip }: Position,
         with_previous: bool,
     ) -> Result<NewsSlice<ChangedKey>, RpcError> {
-        let at = self.ledgers.point(group, At::Height(height))?;
-        let store = self.ledgers.store(group)?;
-        let (mut skipped, mut items, mut bytes, mut more) = (0, Vec::new(), 0_usize, false);
-        // Staged copies and the deletions after a move are no changes for clients.
-        let served = self.ledgers.tenure(group).map(|tenure| tenure.held_at(height.saturating_sub(1)));
-        store.visit_changes(height, |key, entry| {
-            if !key.0.starts_with(prefix) || served.as_ref().is_some_and(|served| !served.holds(&key)) {
-                return ControlFlow::Continue(());
-            }
-            if skipped < skip {
-                skipped = skipped.saturating_add(1);
-                return ControlFlow::Continue(());
-            }
-            if items.len() >= SLICE_ITEMS || bytes >= SLICE_BYTES {
-                more = true;
-                return ControlFlow::Break(());
-            }
-            let earlier = height.checked_sub(1).filter(|_| with_previous || entry.is_none());
-            let before = earlier.and_then(|height| store.entry_at(&key, height));
-            let size: usize = entry.iter().chain(&before).map(|entry| size_of_value(&entry.value)).sum();
-            bytes = bytes.saturating_add(key.0.len()).saturating_add(size);
-            items.push(ChangedKey {
-                item: scan_item(&key, entry.as_ref()),
-                previous: with_previous.then(|| scan_item(&key, before.as_ref())),
-                has_expired: entry.is_none()
-                    && before.is_some_and(|before| has_expired(store, &before, height)),
+        self.read_news(group, height, |store| {
+            let at = self.ledgers.point(group, At::Height(height))?;
+            let (mut skipped, mut items, mut bytes, mut more) = (0, Vec::new(), 0_usize, false);
+            // Staged copies and the deletions after a move are no changes for clients.
+            let served = self.ledgers.tenure(group).map(|tenure| tenure.held_at(height.saturating_sub(1)));
+            store.visit_changes(height, |key, entry| {
+                if !key.0.starts_with(prefix) || served.as_ref().is_some_and(|served| !served.holds(&key)) {
+                    return ControlFlow::Continue(());
+                }
+                if skipped < skip {
+                    skipped = skipped.saturating_add(1);
+                    return ControlFlow::Continue(());
+                }
+                if items.len() >= SLICE_ITEMS || bytes >= SLICE_BYTES {
+                    more = true;
+                    return ControlFlow::Break(());
+                }
+                let earlier = height.checked_sub(1).filter(|_| with_previous || entry.is_none());
+                let before = earlier.and_then(|height| store.entry_at(&key, height));
+                let size: usize = entry.iter().chain(&before).map(|entry| size_of_value(&entry.value)).sum();
+                bytes = bytes.saturating_add(key.0.len()).saturating_add(size);
+                items.push(ChangedKey {
+                    item: scan_item(&key, entry.as_ref()),
+                    previous: with_previous.then(|| scan_item(&key, before.as_ref())),
+                    has_expired: entry.is_none()
+                        && before.is_some_and(|before| has_expired(store, &before, height)),
+                });
+                ControlFlow::Continue(())
             });
-            ControlFlow::Continue(())
-        });
-        self.ledgers.require_changes(group, height)?;
-        if with_previous {
-            self.ledgers.require_retained(group, height.saturating_sub(1))?;
-        }
-        Ok(NewsSlice { items, more, at })
+            self.ledgers.require_changes(group, height)?;
+            if with_previous {
+                self.ledgers.require_retained(group, height.saturating_sub(1))?;
+            }
+            Ok(NewsSlice { items, more, at })
+        })
     }
 
     fn precursors(&self, group: GroupId, height: Height) -> Vec<(GroupId, Height)> {
         let Some(tenure) = self.ledgers.tenure(group) else { return Vec::new() };
         let handed_off = |plan: &Move| self.ledgers.tenure(plan.source)?.handoff(plan.id)?.frozen_at;
         let last_change = |plan: &Move| {
-            let frozen_at = self.ledgers.stores.get(&plan.source).and_then(|store| {
-                match Transfer::read(store, plan.id)?.role {
+            let frozen_at =
+                self.ledgers.stores.find(plan.source, |store| match Transfer::read(store, plan.id)?.role {
                     Role::Sending(sender) => sender.frozen_at(),
                     _ => None,
-                }
-            });
+                });
             // Until this node's replica of the source has frozen the slots, any of its blocks may change them.
             frozen_at.or_else(|| handed_off(plan)).unwrap_or(Height::MAX)
         };
@@ -181,7 +178,7 @@ impl Followed for NodeBackend {
     fn next_with_slots(&self, group: GroupId, height: Height) -> Option<Height> {
         let view = self.ledgers.shared.view(group)?;
         // After a snapshot is installed, the store is briefly ahead of the view and its tenure.
-        let next = self.ledgers.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
+        let next = self.ledgers.tips(group).ok()?.latest?.min(view.status.tip.height).saturating_add(1);
         let first = match view.proofs.tenure() {
             None if group == GroupId::ROOT || self.is_added(group) => next,
             Some(tenure) if tenure.is_vacant(height) => {
@@ -194,7 +191,7 @@ impl Followed for NodeBackend {
     }
 
     fn sealed_height(&self, group: GroupId) -> Height {
-        self.ledgers.stores.get(&group).map_or(0, |store| store.sealed_tip())
+        self.ledgers.tips(group).map_or(0, |tips| tips.sealed)
     }
 
     fn lineage(&self, group: GroupId) -> Option<Lineage> {
@@ -219,9 +216,9 @@ impl Followed for NodeBackend {
     }
 
     fn is_out_of_touch(&self, shard: GroupId) -> bool {
-        let is_in_touch = |group: GroupId| match self.ledgers.remote.has(group) {
-            true => self.ledgers.remote.reaches_quorum(group),
-            false => self.ledgers.shared.view(group).is_some_and(|view| view.status.is_in_touch),
+        let is_in_touch = |group: GroupId| {
+            self.ledgers.shared.view(group).is_some_and(|view| view.status.is_in_touch)
+                || (self.reader.forwards(group, At::Latest) && self.ledgers.remote.reaches_quorum(group))
         };
         // A retired shard has no quorum, but still serves history.
         !(is_in_touch(GroupId::ROOT) && (is_in_touch(shard) || self.ledgers.directory().is_retired(shard)))
@@ -249,16 +246,31 @@ impl Followed for NodeBackend {
 }
 
 impl NodeBackend {
-    /// Like `store`, with a retryable error for a shard that this node is about to host.
-    pub(crate) fn followed_store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
+    /// Reads a block's events. A subscription waits after `FutureHeight`, so it outlasts a rewind.
+    fn read_news<T>(
+        &self,
+        group: GroupId,
+        height: Height,
+        read: impl FnOnce(&LedgerStore) -> Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
+        match self.ledgers.read(group, read) {
+            Err(error) if error == reopening() => {
+                Err(RpcError::FutureHeight { height: height.saturating_sub(1) })
+            }
+            news => news,
+        }
+    }
+
+    /// A ledger's tip, or a retryable error for a shard that this node is about to host.
+    fn followed_tip(&self, group: GroupId) -> Result<Option<Height>, RpcError> {
         // Read first, because a shard is hosted before it stops opening.
         let is_opening = self.ledgers.stores.topology.opening.get().contains(&group);
-        match self.ledgers.store(group) {
+        match self.ledgers.tips(group) {
             Err(_) if is_opening && !self.ledgers.directory().is_retired(group) => Err(RpcError::NotReady {
                 reason: NotReady::Syncing,
                 detail: format!("the node is opening shard {group}"),
             }),
-            store => store,
+            tips => Ok(tips?.latest),
         }
     }
 
@@ -268,7 +280,7 @@ impl NodeBackend {
         group: GroupId,
         departures: Vec<Departure>,
     ) -> ShardHistory {
-        let tip = self.followed_store(group).map(|store| store.tip().unwrap_or(0));
+        let tip = self.followed_tip(group).map(|tip| tip.unwrap_or(0));
         let is_whole = |tip: &Height| {
             departures.iter().all(|it| it.frozen_at.is_some())
                 && self

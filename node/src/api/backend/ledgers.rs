@@ -2,17 +2,19 @@
 
 mod ownership;
 mod recoveries;
+mod retries;
 mod shards;
+mod stores;
 
-pub(super) use ownership::across_moves;
 pub(super) use recoveries::lineage;
+pub(super) use retries::with_retries;
+pub(crate) use stores::Stores;
 
-use super::errors::{needs_protocol, not_started};
+use super::errors::{installing, needs_protocol, not_started};
 use super::expensive::ExpensiveReads;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
 use crate::runtime::shared::{Shared, View};
-use crate::topology::Stores;
 use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -56,11 +58,57 @@ pub(super) fn is_syncing(view: &View) -> bool {
     view.status.sealed_elsewhere > view.status.sealed.saturating_add(SYNCING_BLOCKS)
 }
 
+/// The heights of a ledger's last block and last sealed block.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tips {
+    pub(crate) latest: Option<Height>,
+    pub(crate) sealed: Height,
+}
+
 impl Ledgers {
-    pub(crate) fn store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
+    /// Reads a hosted ledger, and fails unless it could be served throughout.
+    pub(crate) fn read<T>(
+        &self,
+        group: GroupId,
+        read: impl FnOnce(&LedgerStore) -> Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
         self.stores
-            .get(&group)
-            .ok_or_else(|| self.require_served(group).err().unwrap_or_else(|| self.remote.not_hosted(group)))
+            .read(group, read)
+            .unwrap_or_else(|| self.require_served(group).and(Err(self.remote.not_hosted(group))))?
+    }
+
+    /// Like [`Ledgers::read`], for an answer that presents the tip as the group's current state.
+    pub(crate) fn read_current<T>(
+        &self,
+        group: GroupId,
+        read: impl FnOnce(&LedgerStore) -> Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
+        self.read(group, |store| {
+            self.stores.require_current(&self.stores.verdicts(), group)?;
+            read(store)
+        })
+    }
+
+    pub(crate) fn require_readable(&self, group: GroupId) -> Result<(), RpcError> {
+        self.read(group, |_| Ok(()))
+    }
+
+    pub(crate) fn require_current(&self, group: GroupId) -> Result<(), RpcError> {
+        self.read_current(group, |_| Ok(()))
+    }
+
+    /// Fails while a ledger is being replaced. Planners would take it for missing in a report on all groups.
+    pub(crate) fn require_complete(&self) -> Result<(), RpcError> {
+        let is_replaced = |group| self.require_readable(group) == Err(installing());
+        if self.stores.hosted().into_iter().any(is_replaced) { Err(installing()) } else { Ok(()) }
+    }
+
+    /// Also answers for a closed ledger, so that subscriptions and waiting submissions outlast a rewind.
+    pub(crate) fn tips(&self, group: GroupId) -> Result<Tips, RpcError> {
+        let tips =
+            self.stores.inspect_unguarded(group, |it| Tips { latest: it.tip(), sealed: it.sealed_tip() });
+        self.require_served(group)?;
+        tips.ok_or_else(|| self.remote.not_hosted(group))
     }
 
     pub(crate) fn view(&self, group: GroupId) -> Result<Arc<View>, RpcError> {
@@ -79,43 +127,41 @@ impl Ledgers {
         })
     }
 
-    /// Resolves `at` to a height and a block id.
+    /// Resolves `at` for a read of state. The tip of a shard that is catching up is refused.
     pub(crate) fn point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
-        let store = self.store(group)?;
-        let tip = store.tip().ok_or_else(not_started)?;
-        let height = match at {
-            At::Latest => tip,
-            At::Sealed => store.sealed_tip(),
-            At::Height(height) if height > tip => return Err(RpcError::FutureHeight { height: tip }),
-            At::Height(height) => height,
-        };
-        let outcome = store
-            .outcome(height)
-            .ok_or_else(|| self.pruned_or(group, height, RpcError::not_found(format!("block {height}"))))?;
-        self.require_kept(group, height)?;
-        Ok(ReadPoint { group, height, block_id: outcome.block_id })
+        match at {
+            At::Height(_) => self.stored_point(group, at),
+            At::Latest | At::Sealed => self.read_current(group, |_| self.stored_point(group, at)),
+        }
+    }
+
+    /// Resolves `at` among this node's blocks, however far behind they are.
+    pub(crate) fn stored_point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
+        self.read(group, |store| {
+            let tip = store.tip().ok_or_else(not_started)?;
+            let height = match at {
+                At::Latest => tip,
+                At::Sealed => store.sealed_tip(),
+                At::Height(height) if height > tip => return Err(RpcError::FutureHeight { height: tip }),
+                At::Height(height) => height,
+            };
+            let outcome = store.outcome(height).ok_or_else(|| {
+                self.pruned_or(group, height, RpcError::not_found(format!("block {height}")))
+            })?;
+            self.require_kept(group, height)?;
+            Ok(ReadPoint { group, height, block_id: outcome.block_id })
+        })
     }
 
     /// Fails if `height` is pruned. Call it after reading at that height, since pruning may pass it during the read.
     pub(crate) fn require_retained(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
-        let oldest_height = self.store(group)?.floor();
+        let oldest_height = self.read(group, |store| Ok(store.floor()))?;
         if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
-    }
-
-    /// Withholds the result of a read that names no height, since a ledger is incomplete while a snapshot is installed.
-    pub(crate) fn unless_installing<T>(&self, result: Result<T, RpcError>) -> Result<T, RpcError> {
-        if self.shared.is_installing() {
-            return Err(RpcError::NotReady {
-                reason: NotReady::Syncing,
-                detail: "the node is installing a snapshot".into(),
-            });
-        }
-        result
     }
 
     /// Like `require_retained`, for a block's changes and lists. A ledger lacks them for the block of its snapshot.
     pub(crate) fn require_changes(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
-        let oldest_height = self.store(group)?.oldest_changes();
+        let oldest_height = self.read(group, |store| Ok(store.oldest_changes()))?;
         if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
     }
 
@@ -194,7 +240,7 @@ impl Ledgers {
     ) -> Result<bool, RpcError> {
         let mut sealed = self.shared.sealed();
         let reached = sealed.wait_for(|heights| heights.get(&group).is_some_and(|sealed| *sealed >= height));
-        if self.store(group)?.sealed_tip() >= height {
+        if self.tips(group)?.sealed >= height {
             return Ok(true);
         }
         self.hurry_seal(group, height);

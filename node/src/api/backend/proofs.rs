@@ -2,6 +2,7 @@
 //!
 //! Slot and record proofs are verified against the seal before they are returned.
 
+use super::errors::reopening;
 use super::ledgers::Ledgers;
 use super::tracker::{Executed, Tracker};
 use super::views::{has_expired, scan_item};
@@ -75,8 +76,7 @@ pub(crate) struct Prover {
 
 impl Prover {
     fn sealed_header(&self, group: GroupId, height: Height) -> Result<SealedHeader, RpcError> {
-        let store = self.ledgers.store(group)?;
-        let found = store.header(height).zip(store.seal(height));
+        let found = self.ledgers.read(group, |store| Ok(store.header(height).zip(store.seal(height))))?;
         let (header, seal) = found.ok_or_else(|| {
             self.ledgers.pruned_or(
                 group,
@@ -90,8 +90,8 @@ impl Prover {
 
     /// Resolves `at` to a sealed block, as proofs require.
     fn sealed_point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
-        let point = self.ledgers.point(group, if at == At::Latest { At::Sealed } else { at })?;
-        let sealed = self.ledgers.store(group)?.sealed_tip();
+        let point = self.ledgers.stored_point(group, if at == At::Latest { At::Sealed } else { at })?;
+        let sealed = self.ledgers.tips(group)?.sealed;
         if point.height > sealed || sealed == 0 {
             return Err(RpcError::FutureHeight { height: sealed });
         }
@@ -118,19 +118,22 @@ impl Prover {
 
     /// Returns at most [`MAX_LINKS`] links from an epoch of the root group, and the recovered epoch at which they end.
     fn links_from(&self, from: Epoch) -> Result<(Vec<EpochLink>, Option<Epoch>), RpcError> {
-        let (directory, sealed) = (self.ledgers.directory(), self.ledgers.store(GroupId::ROOT)?.sealed_tip());
+        let (directory, sealed) =
+            (self.ledgers.directory(), self.ledgers.read(GroupId::ROOT, |root| Ok(root.sealed_tip()))?);
         root_links(&directory, from, sealed, |height| self.sealed_header(GroupId::ROOT, height))
     }
 
     pub(crate) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
-        let (links, recovered) = self.links_from(from)?;
-        let links = links.iter().map(|link| HexBytes(link.encode())).collect();
-        let imposed = recovered.and_then(|epoch| self.ledgers.directory().imposed(GroupId::ROOT, epoch));
-        let base =
-            imposed.as_ref().and_then(|it| self.sealed_header(GroupId::ROOT, it.recovery().height).ok());
-        let (recovery, recovery_base) =
-            (imposed.map(|it| HexBytes(it.encode())), base.map(|it| HexBytes(it.encode())));
-        Ok(EpochLinks { links, recovered, recovery, recovery_base })
+        self.ledgers.read(GroupId::ROOT, |_| {
+            let (links, recovered) = self.links_from(from)?;
+            let links = links.iter().map(|link| HexBytes(link.encode())).collect();
+            let imposed = recovered.and_then(|epoch| self.ledgers.directory().imposed(GroupId::ROOT, epoch));
+            let base =
+                imposed.as_ref().and_then(|it| self.sealed_header(GroupId::ROOT, it.recovery().height).ok());
+            let (recovery, recovery_base) =
+                (imposed.map(|it| HexBytes(it.encode())), base.map(|it| HexBytes(it.encode())));
+            Ok(EpochLinks { links, recovered, recovery, recovery_base })
+        })
     }
 
     pub(crate) async fn read_epoch(
@@ -139,33 +142,35 @@ impl Prover {
         epoch: Option<Epoch>,
         prove: bool,
     ) -> Result<EpochView, RpcError> {
-        let store = self.ledgers.store(GroupId::ROOT)?;
         let missing = || match epoch {
             Some(epoch) => RpcError::not_found(format!("epoch {epoch} of group {group}")),
             None => RpcError::not_found(format!("group {group}")),
         };
         if !prove {
-            let at = self.ledgers.point(GroupId::ROOT, At::Latest)?;
-            let found = match epoch {
-                Some(epoch) => configuration::epoch(store, group, epoch),
-                None => configuration::latest_epoch(store, &self.ledgers.directory(), group),
-            };
-            let record = found.ok_or_else(missing)?;
-            let mut view = epoch_view(self.ledgers.chain, &record, at, None);
-            let end = self.ledgers.epoch_end(&record);
-            (view.last_height, view.last_block_id) = end.or(record.closed).unzip();
-            view.end_unconfirmed = view.closed && end.is_none();
-            view.drained = configuration::is_retired(store, group, view.at.height);
+            let mut view = self.ledgers.read(GroupId::ROOT, |store| {
+                let at = self.ledgers.point(GroupId::ROOT, At::Latest)?;
+                let found = match epoch {
+                    Some(epoch) => configuration::epoch(store, group, epoch),
+                    None => configuration::latest_epoch(store, &self.ledgers.directory(), group),
+                };
+                let record = found.ok_or_else(missing)?;
+                let mut view = epoch_view(self.ledgers.chain, &record, at, None);
+                let end = self.ledgers.epoch_end(&record);
+                (view.last_height, view.last_block_id) = end.or(record.closed).unzip();
+                view.end_unconfirmed = view.closed && end.is_none();
+                view.drained = configuration::is_retired(store, group, view.at.height);
+                Ok(view)
+            })?;
             if group == GroupId::ROOT {
-                view.retired_epochs =
-                    Some(self.ledgers.expensive.run(|| Ok(retired_before(store, &view))).await?);
+                let retired = || self.ledgers.read(GroupId::ROOT, |root| Ok(retired_before(root, &view)));
+                view.retired_epochs = Some(self.ledgers.expensive.run(retired).await?);
             }
             return Ok(view);
         }
-        let newest = || {
-            configuration::latest_epoch(store, &self.ledgers.directory(), group).map(|record| record.epoch)
-        };
-        let key = Record::Epoch(group, epoch.or_else(newest).ok_or_else(missing)?).key();
+        let newest = self.ledgers.read(GroupId::ROOT, |root| {
+            Ok(configuration::latest_epoch(root, &self.ledgers.directory(), group).map(|record| record.epoch))
+        })?;
+        let key = Record::Epoch(group, epoch.or(newest).ok_or_else(missing)?).key();
         let proved = self.prove_record(GroupId::ROOT, &key).await?.ok_or_else(missing)?;
         let record = configuration::epoch_of(&proved.entry).ok_or_else(missing)?;
         let ProvedRecord { header, entry, proof } = proved;
@@ -190,13 +195,14 @@ impl Prover {
     /// Proves the current entry under a reserved key; `None` if there is none. Reserved keys have no history, so this
     /// waits for the seal of the block that wrote the entry.
     async fn prove_record(&self, group: GroupId, key: &Key) -> Result<Option<ProvedRecord>, RpcError> {
-        let store = self.ledgers.store(group)?;
+        let before = self.ledgers.stores.verdicts();
         // Read the sealed tip first: if the entry read next is no newer, it was also current at that height.
-        let sealed = store.sealed_tip();
-        let Some(entry) = store.entry(key) else { return Ok(None) };
+        let (sealed, entry) = self.ledgers.read(group, |store| Ok((store.sealed_tip(), store.entry(key))))?;
+        let Some(entry) = entry else { return Ok(None) };
         let height = entry.version.height().max(sealed);
         self.ledgers.is_sealed_by(group, height, tokio::time::Instant::now() + SEAL_TIMEOUT).await?;
-        if height == 0 || store.sealed_tip() < height {
+        self.ledgers.stores.require_open_since(&before, group)?;
+        if height == 0 || self.ledgers.tips(group)?.sealed < height {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         }
         let header = self.sealed_header(group, height)?;
@@ -233,7 +239,8 @@ impl Prover {
         }
         let Some(Executed { group, height, receipt, .. }) = self.tracker.find(&id) else {
             let group = status.group.ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
-            return Err(self.ledgers.remote.not_hosted(group));
+            // A hosted ledger was closed since the lookup.
+            return self.ledgers.require_readable(group).and(Err(reopening()));
         };
         let participants = receipt.participants.clone();
         let proved = self.ledgers.expensive.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
@@ -249,8 +256,7 @@ impl Prover {
         let bytes = PortableOutcome { transaction, receipt: proved, parts }.encode();
         // Refresh the status, since every participant has applied the decision by now. The heights at which they did
         // are not proved, so omit them.
-        let mut status =
-            self.tracker.executed(&id).ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
+        let mut status = self.tracker.executed(&id).ok_or_else(reopening)?;
         for phase in status.phases.iter_mut().skip(1) {
             phase.height = None;
         }
@@ -284,8 +290,7 @@ impl Prover {
         id: TxId,
         height: Height,
     ) -> Result<Option<SignedTransaction>, RpcError> {
-        let store = self.ledgers.store(group)?;
-        let search = || {
+        let search = |store: &LedgerStore| {
             let heights = (height.saturating_sub(MAX_SEARCHED)..=height).rev();
             let mut blocks = heights.map_while(|height| store.block(height));
             blocks.find_map(|block| {
@@ -296,14 +301,15 @@ impl Prover {
                     .map(|known| SignedTransaction::clone(known))
             })
         };
-        self.ledgers.expensive.run(|| Ok(search())).await
+        self.ledgers.expensive.run(|| self.ledgers.read(group, |store| Ok(search(store)))).await
     }
 
     /// Returns all entries of a slot, optionally with a proof.
     pub(crate) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
         let group = self.ledgers.server_of(slot);
-        let store = self.ledgers.store(group)?.clone();
-        let point = if prove { self.sealed_point(group, at)? } else { self.ledgers.point(group, at)? };
+        let (ledgers, before) = (Arc::clone(&self.ledgers), self.ledgers.stores.verdicts());
+        let point = self.ledgers.point(group, if prove && at == At::Latest { At::Sealed } else { at })?;
+        let point = if prove { self.sealed_point(group, At::Height(point.height))? } else { point };
         let at = self.ledgers.require_held(point, slot, at).map(|()| point)?;
         // Prove before scanning, because the height may leave the proof window during the scan.
         let proofs = self.ledgers.view(group)?.proofs.clone();
@@ -323,19 +329,22 @@ impl Prover {
         let turn = tokio::time::timeout(WALK_AFTER, WALKS.acquire()).await;
         let Ok(Ok(turn)) = turn else { return Err(RpcError::RateLimited { retry_after_ms: 1_000 }) };
         let walked = tokio::task::spawn_blocking(move || {
-            let found = walk(&store, slot, at.height, count, Instant::now() + WALK_TIMEOUT);
+            let found = ledgers
+                .read(group, |store| Ok(walk(store, slot, at.height, count, Instant::now() + WALK_TIMEOUT)));
             drop(turn);
             found
         })
         .await;
-        let entries = match walked.map_err(|error| RpcError::internal(error.to_string()))? {
+        let entries = match walked.map_err(|error| RpcError::internal(error.to_string()))?? {
             Ok(entries) => entries,
             Err(Walked::TooMuch) => return Err(too_large(slot)),
             Err(Walked::TooLong) => return Err(too_long(slot)),
         };
-        let store = self.ledgers.store(group)?;
-        let live = entries.iter().filter(|it| !has_expired(store, &it.entry, at.height));
-        let items = live.map(|it| scan_item(&it.key, Some(&it.entry))).collect();
+        let items = self.ledgers.read(group, |store| {
+            let live = entries.iter().filter(|it| !has_expired(store, &it.entry, at.height));
+            Ok(live.map(|it| scan_item(&it.key, Some(&it.entry))).collect())
+        })?;
+        self.ledgers.stores.require_open_since(&before, group)?;
         self.ledgers.require_retained(at.group, at.height)?;
         let proof = match path {
             None => None,
@@ -357,9 +366,9 @@ impl Prover {
         height: Height,
         receipt: Receipt,
     ) -> Option<PortableReceipt> {
-        let store = self.ledgers.stores.get(&group)?;
-        let (header, seal) = store.header(height).zip(store.seal(height))?;
-        let receipts = store.receipts(height);
+        let (header, seal, receipts) = self.ledgers.stores.find(group, |store| {
+            Some((store.header(height)?, store.seal(height)?, store.receipts(height)))
+        })?;
         let hashes: Vec<_> = receipts.iter().map(Receipt::hash).collect();
         let place = receipts.iter().position(|other| other.id == receipt.id)?;
         let header = SealedHeader { header, seal };
@@ -373,32 +382,36 @@ impl Prover {
         keys: &[Key],
         at: Option<Height>,
         at_least: Height,
-    ) -> Answer {
-        let Some(store) = self.ledgers.stores.get(&group) else { return Answer::Busy };
-        let wanted = at.unwrap_or(at_least);
-        let tip = store.sealed_tip();
-        let height = at.unwrap_or(tip);
-        if tip < wanted || tip == 0 {
-            return Answer::Future(tip);
-        }
-        let Some(proofs) = self.ledgers.shared.view(group).map(|view| view.proofs.clone()) else {
-            return Answer::Busy;
-        };
-        let pruned = Answer::Pruned(proofs.oldest().unwrap_or(0).max(1));
-        let Some((header, seal)) = store.header(height).zip(store.seal(height)) else { return pruned };
-        let header = SealedHeader { header, seal };
-        let (mut answer, mut bytes) = (Vec::new(), 0);
-        for key in keys.iter().filter(|key| !key.is_reserved()) {
-            let Some(proof) = proofs.prove(height, key) else { return pruned };
-            let entry = store.entry_at(key, height);
-            let portable = PortableStateProof { header: header.clone(), key: key.clone(), entry, proof };
-            bytes += encode(&portable).len();
-            if !answer.is_empty() && bytes > RESPONSE_BYTES {
-                break;
+    ) -> Result<Answer, RpcError> {
+        self.ledgers.read(group, |store| {
+            if at.is_none() {
+                self.ledgers.require_current(group)?;
             }
-            answer.push(portable);
-        }
-        Answer::State(answer)
+            let wanted = at.unwrap_or(at_least);
+            let tip = store.sealed_tip();
+            let height = at.unwrap_or(tip);
+            if tip < wanted || tip == 0 {
+                return Ok(Answer::Future(tip));
+            }
+            let proofs = &self.ledgers.view(group)?.proofs;
+            let pruned = Answer::Pruned(proofs.oldest().unwrap_or(0).max(1));
+            let Some((header, seal)) = store.header(height).zip(store.seal(height)) else {
+                return Ok(pruned);
+            };
+            let header = SealedHeader { header, seal };
+            let (mut answer, mut bytes) = (Vec::new(), 0);
+            for key in keys.iter().filter(|key| !key.is_reserved()) {
+                let Some(proof) = proofs.prove(height, key) else { return Ok(pruned) };
+                let entry = store.entry_at(key, height);
+                let portable = PortableStateProof { header: header.clone(), key: key.clone(), entry, proof };
+                bytes += encode(&portable).len();
+                if !answer.is_empty() && bytes > RESPONSE_BYTES {
+                    break;
+                }
+                answer.push(portable);
+            }
+            Ok(Answer::State(answer))
+        })
     }
 }
 

@@ -53,19 +53,16 @@ impl Simulator {
         self.ledgers.require_forcible(&signed.transaction)?;
         let groups: BTreeSet<GroupId> =
             groups_of(&signed.transaction, |key| self.ledgers.group_of(key)).collect();
-        let stores = groups.into_iter().map(|group| Ok((group, self.ledgers.store(group)?.clone())));
-        let stores: Vec<(GroupId, LedgerStore)> = stores.collect::<Result<_, RpcError>>()?;
         let permit = Arc::clone(&self.trials).acquire_owned().await.map_err(|_| stopping())?;
-        let (tried, genesis, clock) =
-            (Arc::clone(&signed), self.ledgers.genesis.clone(), self.ledgers.shared.clock.clone());
+        let (tried, ledgers) = (Arc::clone(&signed), Arc::clone(&self.ledgers));
         let directory = self.ledgers.directory();
         let parts = tokio::task::spawn_blocking(move || {
             // Hold the permit until the simulation ends, even if the client disconnects.
             let _permit = permit;
-            stores
-                .iter()
-                .map(|(group, store)| try_in(*group, store, (&genesis, &directory), &tried, &clock))
-                .collect()
+            let (rules, clock) = ((&ledgers.genesis, &*directory), &ledgers.shared.clock);
+            let part =
+                |group| ledgers.read_current(group, |store| try_in(group, store, rules, &tried, clock));
+            groups.into_iter().map(part).collect()
         });
         let parts: Result<Vec<PartAt>, RpcError> = parts.await.map_err(|_| stopping())?;
         let parts = parts?;

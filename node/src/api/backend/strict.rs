@@ -57,7 +57,8 @@ impl StrictReader {
         for key in keys {
             let (group, point) =
                 cut.owner(key).ok_or_else(|| RpcError::internal("a cut lacks one of its keys"))?;
-            let Ok(entry) = cut.read(key, entry_at(self.ledgers.store(group)?, key, point.height)) else {
+            let stored = self.ledgers.read(group, |store| Ok(entry_at(store, key, point.height)))?;
+            let Ok(entry) = cut.read(key, stored) else {
                 return Ok(None);
             };
             bytes += read_size(key, entry.as_ref());
@@ -76,7 +77,7 @@ impl StrictReader {
             self.ledgers.require_kept(*group, *height)?;
         }
         let values = ManyValues { items, at: at.into_iter().collect(), heights, out_of_touch: false };
-        self.ledgers.unless_installing(Ok(Some(values)))
+        Ok(Some(values))
     }
 }
 

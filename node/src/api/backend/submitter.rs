@@ -119,7 +119,7 @@ impl Submitter {
             Box::pin(self.tracker.confirm_reads(status)).await;
         }
         span.into_iter().for_each(|span| span.finish(&result));
-        result
+        self.ledgers.if_kept(result?)
     }
 
     /// Boxed, so that an untraced request's future stays small.
@@ -248,7 +248,7 @@ impl Submitter {
                 span.finish(result);
             }
         }
-        results
+        results.into_iter().map(|status| self.ledgers.if_kept(status?)).collect()
     }
 
     /// Queues transactions for verification. A full queue is reported as a full mempool.
@@ -301,11 +301,14 @@ impl Submitter {
         if transaction.signer.0 != self.strict_reader
             && transaction.ops.iter().all(|op| matches!(op, Op::Get { .. }))
         {
-            let root = self.ledgers.store(GroupId::ROOT)?;
-            if configuration::is_restricted(root) && !configuration::signer(root, transaction.signer).allowed
-            {
-                return Err(self.ledgers.unless_behind(not_permitted(root)));
-            }
+            self.ledgers.read(GroupId::ROOT, |root| {
+                if configuration::is_restricted(root)
+                    && !configuration::signer(root, transaction.signer).allowed
+                {
+                    return Err(self.ledgers.unless_behind(not_permitted(root)));
+                }
+                Ok(())
+            })?;
         }
         self.ledgers.require_forcible(transaction)?;
         Ok((self.ledgers.coordinator_of(&pooled)?, pooled))
@@ -355,9 +358,9 @@ impl Submitter {
             // The shard and this node's root group are on different sides of a move.
             Admission::Elsewhere => Err(slot_moving()),
             Admission::NotPermitted => {
-                Err(self.ledgers.unless_behind(not_permitted(self.ledgers.store(GroupId::ROOT)?)))
+                self.ledgers.read(GroupId::ROOT, |root| Err(self.ledgers.unless_behind(not_permitted(root))))
             }
-            Admission::QuotaExceeded => Err(quota_exceeded(self.ledgers.store(GroupId::ROOT)?)),
+            Admission::QuotaExceeded => self.ledgers.read(GroupId::ROOT, |root| Err(quota_exceeded(root))),
             Admission::LowSpace => {
                 let who = if self.disk.space().is_low { "this node" } else { "a shard that it uses" };
                 let detail = format!(

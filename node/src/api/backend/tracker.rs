@@ -53,9 +53,14 @@ impl Tracker {
         let mut blocks = self.ledgers.shared.committed();
         let mut newest = self.executed(&id).unwrap_or(status);
         while !newest.applied && newest.status.is_executed() {
-            let Some(executed) = self.find(&id) else { return Ok(newest) };
-            if self.is_partly_remote(&executed.receipt) {
-                return self.wait_applied_remote(&executed, deadline).await;
+            match self.find(&id) {
+                Some(executed) if self.is_partly_remote(&executed.receipt) => {
+                    return self.wait_applied_remote(&executed, deadline).await;
+                }
+                None if !newest.group.is_some_and(|it| self.ledgers.stores.is_closed(it)) => {
+                    return Ok(newest);
+                }
+                _ => {}
             }
             if !matches!(tokio::time::timeout_at(deadline, blocks.changed()).await, Ok(Ok(()))) {
                 return Err(RpcError::WaitTimeout { tx_id: id, status: newest.status });
@@ -67,14 +72,18 @@ impl Tracker {
 
     pub(crate) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         self.ledgers.require_served(GroupId::ROOT)?;
+        let (stores, before) = (&self.ledgers.stores, self.ledgers.stores.verdicts());
         let found = self.look_up(id).await;
         let mut status = Box::pin(self.or_witnessed(id, found)).await?;
         if status.status == TransactionState::Unknown {
-            // Its receipt may be in a ledger that is withheld.
-            self.ledgers.directory().shards().try_for_each(|shard| self.ledgers.require_served(shard))?;
+            // Its receipt may be in a ledger that is withheld, or in a block that this node has yet to fetch.
+            for group in stores.hosted() {
+                stores.require_open_since(&before, group)?;
+                stores.require_current(&before, group)?;
+            }
         }
         self.confirm_reads(&mut status).await;
-        Ok(status)
+        self.ledgers.if_kept(status)
     }
 
     async fn look_up(&self, id: TxId) -> Result<TxStatusView, RpcError> {

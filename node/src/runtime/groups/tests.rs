@@ -1,6 +1,7 @@
 //! Selection of the groups that a node hosts.
 
 use super::*;
+use witan_replica::host::Host;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{EngineKind, Hash};
 
@@ -32,6 +33,41 @@ pub(crate) fn genesis() -> Genesis {
 
 pub(crate) fn directory() -> std::sync::Arc<Directory> {
     Directory::first(&genesis()).into()
+}
+
+/// A follower's host with a replica of the root group, as a source of verdicts.
+pub(crate) struct RootHost {
+    pub(crate) host: Host<()>,
+    pub(crate) storage: Storage,
+    pub(crate) now: Now,
+    folder: tempfile::TempDir,
+}
+
+impl RootHost {
+    const NODE: NodeId = NodeId(Hash([9; 32]));
+
+    pub(crate) fn new() -> RootHost {
+        let (folder, now) = (tempfile::tempdir().unwrap(), crate::runtime::shared::Shared::new().now());
+        let storage = Storage::open(&folder.path().join("ledgers"), Default::default()).unwrap();
+        let mut this = RootHost { host: Host::new(Self::NODE, directory(), 0), storage, now, folder };
+        this.open();
+        this
+    }
+
+    pub(crate) fn open(&mut self) {
+        let opening = Opening {
+            genesis: &genesis(),
+            directory: directory(),
+            home: self.folder.path(),
+            storage: &self.storage,
+            config: &Config::default(),
+            node: Self::NODE,
+            keys: &[],
+            now: self.now,
+        };
+        let root = opening.open(GroupId::ROOT).unwrap();
+        self.host.add_group(self.now, GroupId::ROOT, root.group, root.effects);
+    }
 }
 
 /// Returns the hosted groups other than the root group, which every node hosts.

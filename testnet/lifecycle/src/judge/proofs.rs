@@ -2,7 +2,6 @@
 //! what was proved is true.
 
 use super::{Index, Line, branches};
-use crate::history::Event;
 use crate::protocol::{Defect, Reply, Request};
 
 pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
@@ -19,9 +18,7 @@ pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
             Request::ProveOutcome { ref plan, .. } if rejects(reply, "retiredepoch") => {
                 (predates_checkpoint(index, *line, plan.item), "a recent")
             }
-            Request::Prove { .. } if rejects(reply, "retiredepoch") => {
-                (may_be_rejoining(index, *line), "a current")
-            }
+            Request::Prove { .. } if rejects(reply, "retiredepoch") => (false, "a current"),
             // The node may not have recorded a new epoch or group yet.
             _ => (!matches!(reply, Reply::Invalid { .. }) || rejects(reply, "unknown"), "a node's"),
         };
@@ -38,15 +35,6 @@ fn predates_checkpoint(index: &Index<'_>, line: Line<'_>, item: u64) -> bool {
     let began_us = index.transactions.get(&item).map_or(u64::MAX, |it| it.began_us);
     let mut earlier = index.lines.iter().take_while(|other| other.number < line.number);
     earlier.any(|other| matches!(other.call.request, Request::Trust { .. }) && began_us < other.call.began_us)
-}
-
-/// Whether a shard's members changed during this line's call. A node that joins answers plain reads from any ledger that it
-/// still has, until it has caught up.
-fn may_be_rejoining(index: &Index<'_>, line: Line<'_>) -> bool {
-    index.events.iter().any(|event| {
-        matches!(event, Event::Step { kind, began_us, ended_us, .. }
-            if kind == "SetMembers" && *began_us <= line.call.ended_us && line.call.began_us <= *ended_us)
-    })
 }
 
 /// The verifiers' reasons differ only in case and underscores.

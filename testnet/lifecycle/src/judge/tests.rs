@@ -222,6 +222,7 @@ fn exactly_the_defective_proofs_are_rejected() {
     fails("proofs", "a retired", &[verify(Some("retired"), invalid("UNKNOWN_EPOCH"))], &[]);
     fails("proofs", "an altered", &[verify(Some("altered"), valid())], &[]);
     fails("proofs", "valid proof", &[verify(None, invalid("RETIRED_EPOCH"))], &[]);
+    fails("proofs", "a current", &[prove(invalid("RETIRED_EPOCH"))], &[]);
     fails("proofs", "WRONG_PATH", &[prove(invalid("WRONG_PATH"))], &[]);
     let lost = |defect| rolled_back(&[], &[verify(defect, valid())], &[], &[]);
     passes(&lost(None), &[]);
@@ -282,18 +283,6 @@ fn only_an_outcome_from_before_the_checkpoint_may_be_retired() {
     passes(&[commit(1), trust(), retired()], &[1]);
     fails("proofs", "a recent", &[trust(), commit(1), retired()], &[1]);
     fails("proofs", "a recent", &[commit(1), retired(), trust()], &[1]);
-}
-
-#[test]
-fn a_state_proof_may_be_retired_only_while_a_node_joins_a_shard() {
-    let during = |kind: &str, until: u64| {
-        let reply = json!({"is": "invalid", "reason": "RETIRED_EPOCH"});
-        let step = json!({"step": {"kind": kind, "detail": "", "beganUs": 0, "endedUs": until * SECOND}});
-        [call("rust", json!({"op": "prove", "key": "a"}), reply), step]
-    };
-    passes(&during("SetMembers", 101), &[]);
-    fails("proofs", "a current", &during("SetMembers", 99), &[]);
-    fails("proofs", "a current", &during("SwapEngine", 101), &[]);
 }
 
 #[test]

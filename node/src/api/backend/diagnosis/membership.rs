@@ -13,6 +13,7 @@ use witan_rpc::view::{
     ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RootRecovery, SignerFault, Standing,
     ValidatorEntry, ValidatorState,
 };
+use witan_storage::LedgerStore;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Epoch, GroupId, Hash, Operators, Wire as _};
 
@@ -117,7 +118,12 @@ fn hosted_group(replica: ReplicaReport, status: Option<&GroupStatus>) -> HostedG
 
 impl Diagnosis {
     pub(crate) fn read_membership(&self) -> Result<MembershipView, RpcError> {
-        let root = self.ledgers.stores.even_abandoned(&GroupId::ROOT).ok_or_else(not_started)?;
+        let view = self.ledgers.stores.inspect_unguarded(GroupId::ROOT, |root| self.membership_in(root));
+        self.ledgers.require_complete()?;
+        view.ok_or_else(not_started)?
+    }
+
+    fn membership_in(&self, root: &LedgerStore) -> Result<MembershipView, RpcError> {
         let at = self.own_tip(GroupId::ROOT)?;
         // The directory is never older than the store, so it includes the change that made this version.
         let configuration = reading::configuration(root).ok_or_else(not_started)?;
@@ -164,10 +170,12 @@ impl Diagnosis {
     }
 
     fn replica_report(&self, directory: &Directory, group: GroupId) -> Option<ReplicaReport> {
-        let (view, store) =
-            (self.ledgers.shared.view(group)?, self.ledgers.stores.even_abandoned(&group)?.snapshot());
-        let sealed = store.sealed_tip();
-        let records = store.records_at(sealed);
-        ReplicaReport::new(&view.status, directory, &store, (sealed, &records))
+        let view = self.ledgers.shared.view(group)?;
+        self.ledgers.stores.inspect_unguarded(group, |store| {
+            let store = store.snapshot();
+            let sealed = store.sealed_tip();
+            let records = store.records_at(sealed);
+            ReplicaReport::new(&view.status, directory, &store, (sealed, &records))
+        })?
     }
 }

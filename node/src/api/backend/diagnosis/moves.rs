@@ -65,7 +65,7 @@ impl Diagnosis {
     }
 
     fn move_view(&self, MoveRecord { plan, stage, .. }: &MoveRecord) -> MoveView {
-        let transfer = self.ledgers.stores.get(&plan.source).and_then(|store| Transfer::read(store, plan.id));
+        let transfer = self.ledgers.stores.find(plan.source, |store| Transfer::read(store, plan.id));
         let sender = match transfer {
             Some(Transfer { role: Role::Sending(sender), .. }) if stage.is_active() => Some(sender),
             _ => None,

@@ -13,12 +13,18 @@ use witan_rpc::view::{
     ConsensusStatusView, Direction, GroupStatus, Health, MempoolView, NetInfo, NodeStatus, PeerView,
     ReadPoint, StateSyncPhase, StateSyncView, ValidatorSetView, ValidatorView,
 };
+use witan_storage::LedgerStore;
 use witan_types::{GroupId, Hash, ValidatorIndex};
 
 impl Diagnosis {
     pub(crate) fn read_status(&self) -> Result<NodeStatus, RpcError> {
         let Health { ready, reasons, .. } = self.read_health();
         let views = self.ledgers.shared.views();
+        let describe = |view: &View| {
+            let group = view.status.group;
+            let status = self.ledgers.stores.inspect_unguarded(group, |store| self.group_status(view, store));
+            status.ok_or_else(|| self.ledgers.remote.not_hosted(group))?
+        };
         Ok(NodeStatus {
             version: env!("CARGO_PKG_VERSION").into(),
             name: Some(self.own_name()),
@@ -29,7 +35,7 @@ impl Diagnosis {
             devnet: self.ledgers.genesis.devnet,
             ready,
             reasons,
-            groups: views.iter().map(|view| self.group_status(view)).collect::<Result<_, _>>()?,
+            groups: views.iter().map(|view| describe(view)).collect::<Result<_, _>>()?,
             peers: self.network.peers().len(),
         })
     }
@@ -49,26 +55,26 @@ impl Diagnosis {
     /// A hosted group's latest flushed block, even if a recovery has discarded it.
     pub(crate) fn own_tip(&self, group: GroupId) -> Result<ReadPoint, RpcError> {
         let outcome =
-            self.ledgers.stores.even_abandoned(&group).and_then(|store| store.outcome(store.tip()?));
+            self.ledgers.stores.inspect_unguarded(group, |store| store.outcome(store.tip()?)).flatten();
         outcome
             .map(|it| ReadPoint { group, height: it.height, block_id: it.block_id })
             .ok_or_else(not_started)
     }
 
-    fn group_status(&self, view: &View) -> Result<GroupStatus, RpcError> {
+    fn group_status(&self, view: &View, store: &LedgerStore) -> Result<GroupStatus, RpcError> {
         let status = &view.status;
         // Report the latest flushed block, so that the reported height is readable.
         let progress = self.sync_progress(view);
         // While a snapshot is installed the ledger has no block, and the status keeps the last one.
         let last =
             ReadPoint { group: status.group, height: status.tip.height, block_id: status.outcome.block_id };
-        let store = self
-            .ledgers
-            .stores
-            .even_abandoned(&status.group)
-            .ok_or_else(|| self.ledgers.remote.not_hosted(status.group))?;
+        let is_abandoned = self.ledgers.stores.verdicts().is_abandoned(status.group);
         let latest = self.own_tip(status.group).or_else(|error| {
-            if progress.is_some() || status.abandoned.is_some() { Ok(last) } else { Err(error) }
+            if progress.is_some() || is_abandoned || self.ledgers.stores.is_closed(status.group) {
+                Ok(last)
+            } else {
+                Err(error)
+            }
         })?;
         let root = |height| {
             let outcome = store
@@ -91,7 +97,10 @@ impl Diagnosis {
             validators: status.epoch.members.len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
-            syncing: is_syncing(view) || progress.is_some() || status.abandoned.is_some(),
+            syncing: is_syncing(view)
+                || self.ledgers.stores.is_catching_up(status.group)
+                || progress.is_some()
+                || is_abandoned,
             oldest_height: store.floor(),
             state_sync: progress.map(state_sync_view),
             epoch: Some(status.epoch.epoch),
@@ -166,8 +175,8 @@ impl Diagnosis {
 
     pub(crate) fn read_validators(&self, group: GroupId, at: At) -> Result<ValidatorSetView, RpcError> {
         let view = self.ledgers.view(group)?;
-        let at = self.ledgers.point(group, at)?;
-        let header = self.ledgers.store(group)?.header(at.height);
+        let at = self.ledgers.stored_point(group, at)?;
+        let header = self.ledgers.read(group, |store| Ok(store.header(at.height)))?;
         let (directory, running) = (self.ledgers.directory(), &*view.status.epoch);
         let epoch = header.map(|it| if it.height == 0 { directory.first_epoch(group) } else { it.epoch });
         let entry = match epoch.filter(|epoch| *epoch != running.epoch) {

@@ -6,33 +6,12 @@
 use super::Ledgers;
 use crate::remote::slot_moving;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::Instant;
 use witan_ledger::SlotSet;
 use witan_ledger::moves::{Handoff, Tenure};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
 use witan_rpc::view::ReadPoint;
 use witan_types::GroupId;
-
-/// How long a read waits for a slot to reach its new owner.
-const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
-const RETRY_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Repeats a read for as long as it meets a moving slot, up to [`MOVE_TIMEOUT`].
-pub(crate) async fn across_moves<T, F>(read: impl Fn() -> F) -> Result<T, RpcError>
-where
-    F: Future<Output = Result<T, RpcError>>,
-{
-    let deadline = Instant::now() + MOVE_TIMEOUT;
-    loop {
-        match read().await {
-            Err(error) if error == slot_moving() && Instant::now() < deadline => {}
-            result => return result,
-        }
-        tokio::time::sleep(RETRY_INTERVAL).await;
-    }
-}
 
 impl Ledgers {
     /// `None` if the group has never stored any slots but those of genesis. Call it after choosing the height to read.

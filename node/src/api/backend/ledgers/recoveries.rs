@@ -9,7 +9,7 @@ use witan_types::{BlockId, Epoch, GroupId, Header, Height, Recovery};
 impl Ledgers {
     /// The epoch of the block that a recovery follows, if this node holds it.
     fn base_epoch(&self, recovery: &Recovery) -> Option<Epoch> {
-        let outcome = self.stores.get(&recovery.group)?.outcome(recovery.height)?;
+        let outcome = self.stores.find(recovery.group, |store| store.outcome(recovery.height))?;
         (outcome.block_id == recovery.block_id).then_some(outcome.epoch)
     }
 
@@ -38,19 +38,23 @@ impl Ledgers {
     pub(crate) fn require_kept(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
         self.require_served(group)?;
         let directory = self.directory();
-        let is_recovered = directory.recoveries(group, Epoch(0)).next().is_some();
-        let Some(store) = self.stores.get(&group).filter(|_| is_recovered) else { return Ok(()) };
-        if store.outcome(height).is_some_and(|outcome| directory.is_dropped(&outcome)) {
+        if directory.recoveries(group, Epoch(0)).next().is_none() {
+            return Ok(());
+        }
+        let outcome = self.stores.inspect_unguarded(group, |store| store.outcome(height)).flatten();
+        if outcome.is_some_and(|outcome| directory.is_dropped(&outcome)) {
             // The replica is about to rewind the ledger, or to report it as abandoned.
-            return Err(RpcError::FutureHeight { height: store.sealed_tip().min(height.saturating_sub(1)) });
+            return Err(RpcError::FutureHeight {
+                height: self.tips(group)?.sealed.min(height.saturating_sub(1)),
+            });
         }
         Ok(())
     }
 
     /// Fails if this node has sealed blocks of the group, or of the root group, that a recovery discarded.
     pub(crate) fn require_served(&self, group: GroupId) -> Result<(), RpcError> {
-        let group = if self.stores.contains_key(&group) { group } else { GroupId::ROOT };
-        if self.stores.topology.is_abandoned(group) {
+        let group = if self.stores.topology.hosts(group) { group } else { GroupId::ROOT };
+        if self.stores.verdicts().is_abandoned(group) {
             return Err(crate::remote::discarded(group));
         }
         Ok(())

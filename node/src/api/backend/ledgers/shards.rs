@@ -22,8 +22,7 @@ impl Ledgers {
         let directory = self.directory();
         // The root group has no slots.
         let is_listed =
-            |id: GroupId| id != GroupId::ROOT && (self.stores.contains_key(&id) || self.remote.has(id));
-        let version = |store| reading::parameters(store).map_or(FIRST_VERSION, |record| record.version);
+            |id: GroupId| id != GroupId::ROOT && (self.stores.topology.hosts(id) || self.remote.has(id));
         let shard = |(group, entry): (GroupId, &GroupEntry)| ShardView {
             group,
             engine: entry.engine,
@@ -33,7 +32,9 @@ impl Ledgers {
                 .ranges_of(group)
                 .map(|(first, last)| SlotRange { first, last })
                 .collect(),
-            parameters_version: self.stores.get(&group).map(|store| version(store)),
+            parameters_version: self.stores.find(group, |store| {
+                Some(reading::parameters(store).map_or(FIRST_VERSION, |record| record.version))
+            }),
         };
         directory.groups().filter(|(id, _)| is_listed(*id)).map(shard).collect()
     }

@@ -19,24 +19,25 @@ impl Reader {
         at: At,
         txs: TransactionDetail,
     ) -> Result<BlockView, RpcError> {
-        let height = self.ledgers.point(group, at)?.height;
-        let store = self.ledgers.store(group)?;
-        let block = store.block(height).ok_or_else(|| {
-            self.ledgers.pruned_or(group, height, RpcError::not_found(format!("block {height}")))
-        })?;
-        let mut view = block_view(store, &block);
-        self.ledgers.require_retained(group, height)?;
-        view.txs = match txs {
-            TransactionDetail::None => None,
-            TransactionDetail::Ids => {
-                Some(BlockTransactions::ids(block.payload.transactions().map(IdentifiedTransaction::id)))
-            }
-            TransactionDetail::Full => {
-                let transactions = block.payload.transactions();
-                Some(BlockTransactions::full(transactions.map(|known| SignedTransaction::clone(known))))
-            }
-        };
-        Ok(view)
+        self.ledgers.read(group, |store| {
+            let height = self.ledgers.stored_point(group, at)?.height;
+            let block = store.block(height).ok_or_else(|| {
+                self.ledgers.pruned_or(group, height, RpcError::not_found(format!("block {height}")))
+            })?;
+            let mut view = block_view(store, &block);
+            self.ledgers.require_retained(group, height)?;
+            view.txs = match txs {
+                TransactionDetail::None => None,
+                TransactionDetail::Ids => {
+                    Some(BlockTransactions::ids(block.payload.transactions().map(IdentifiedTransaction::id)))
+                }
+                TransactionDetail::Full => {
+                    let transactions = block.payload.transactions();
+                    Some(BlockTransactions::full(transactions.map(|known| SignedTransaction::clone(known))))
+                }
+            };
+            Ok(view)
+        })
     }
 
     pub(crate) fn read_blocks(
@@ -46,36 +47,37 @@ impl Reader {
         order: Order,
         limit: usize,
     ) -> Result<BlockSlice, RpcError> {
-        let store = self.ledgers.store(group)?;
-        let tip = self.ledgers.point(group, At::Latest)?.height;
-        let floor = store.floor();
-        let mut heights: Box<dyn Iterator<Item = Height>> = match order {
-            Order::Asc => Box::new(from.unwrap_or(floor)..=tip),
-            Order::Desc => Box::new((floor..=from.unwrap_or(tip).min(tip)).rev()),
-        };
-        // Load one block at a time to bound memory.
-        let (mut items, mut bytes) = (Vec::new(), 0);
-        while items.len() < limit && bytes < LIST_BYTES {
-            let Some(height) = heights.next() else { break };
-            let block = store.block(height);
-            bytes += block
-                .iter()
-                .flat_map(|block| block.payload.transactions())
-                .map(IdentifiedTransaction::size)
-                .sum::<usize>();
-            let view = block.map(|block| block_view(store, &block));
-            // Pruning may pass the oldest blocks during the read. They then drop out of the list.
-            items.extend(view.filter(|_| height >= store.floor()));
-        }
-        from.map_or(Ok(()), |from| self.ledgers.require_retained(group, from))?;
-        Ok(BlockSlice { items, next: heights.next() })
+        self.ledgers.read(group, |store| {
+            let tip = self.ledgers.stored_point(group, At::Latest)?.height;
+            let floor = store.floor();
+            let mut heights: Box<dyn Iterator<Item = Height>> = match order {
+                Order::Asc => Box::new(from.unwrap_or(floor)..=tip),
+                Order::Desc => Box::new((floor..=from.unwrap_or(tip).min(tip)).rev()),
+            };
+            // Load one block at a time to bound memory.
+            let (mut items, mut bytes) = (Vec::new(), 0);
+            while items.len() < limit && bytes < LIST_BYTES {
+                let Some(height) = heights.next() else { break };
+                let block = store.block(height);
+                bytes += block
+                    .iter()
+                    .flat_map(|block| block.payload.transactions())
+                    .map(IdentifiedTransaction::size)
+                    .sum::<usize>();
+                let view = block.map(|block| block_view(store, &block));
+                // Pruning may pass the oldest blocks during the read. They then drop out of the list.
+                items.extend(view.filter(|_| height >= store.floor()));
+            }
+            from.map_or(Ok(()), |from| self.ledgers.require_retained(group, from))?;
+            Ok(BlockSlice { items, next: heights.next() })
+        })
     }
 
     pub(crate) fn read_seal(&self, group: GroupId, height: Height) -> Result<SealView, RpcError> {
         // Some seals are kept below the floor.
-        let seal = self.ledgers.store(group)?.seal(height);
+        let seal = self.ledgers.read(group, |store| Ok(store.seal(height)))?;
         if seal.is_none() {
-            self.ledgers.point(group, At::Height(height))?;
+            self.ledgers.stored_point(group, At::Height(height))?;
         }
         seal.as_ref().map(SealView::from).ok_or_else(|| {
             self.ledgers.pruned_or(group, height, RpcError::not_found(format!("seal of block {height}")))

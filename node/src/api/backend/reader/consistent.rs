@@ -83,7 +83,7 @@ impl Scanner {
             }
         };
         let page = || self.read_page(&heights, &patches, (&range, order), limit);
-        let (items, at, next) = self.ledgers.unless_installing(self.ledgers.expensive.run(page).await)?;
+        let (items, at, next) = self.ledgers.expensive.run(page).await?;
         let next = next.map(|key| {
             // Without corrections ahead, any node can continue.
             let is_needed = patches.range(bounds(&remainder(&range, order, key.clone()))).next().is_some();
@@ -105,7 +105,7 @@ impl Scanner {
     fn refusal(&self, failure: NoCut) -> RpcError {
         let directory = self.ledgers.directory();
         let owners = directory.shards().filter(|it| directory.slots().ranges_of(*it).next().is_some());
-        let missing = owners.filter_map(|group| self.ledgers.store(group).err()).next();
+        let missing = owners.filter_map(|group| self.ledgers.require_readable(group).err()).next();
         let (reason, detail) = match (failure, missing) {
             (_, Some(error)) => return error,
             (NoCut::NoQuorum, _) => (
@@ -157,11 +157,14 @@ impl Scanner {
         (range, order): (&ScanRange, Order),
         limit: usize,
     ) -> Result<(Vec<ScanItem>, ReadPoint, Option<Vec<u8>>), RpcError> {
+        let before = self.ledgers.stores.verdicts();
         let mut sources = self.sources(heights, &slots_of(range))?;
         let (share, mut budget) = (limit / sources.len() + READ_AHEAD, SCAN_STEPS);
         let mut refill = |source: &mut Source, range: &ScanRange| {
-            let (store, mut steps) = (self.ledgers.store(source.at.group)?, 4 * share);
-            let slice = scan(store, (range, order, Some(&source.slots)), share, source.at, &mut steps);
+            let mut steps = 4 * share;
+            let slice = self.ledgers.read(source.at.group, |store| {
+                Ok(scan(store, (range, order, Some(&source.slots)), share, source.at, &mut steps))
+            })?;
             budget = budget.saturating_sub(4 * share - steps);
             source.buffer.extend(
                 slice.items.into_iter().filter(|it| !patches.contains(&Key(it.key.bytes().to_vec()))),
@@ -205,6 +208,7 @@ impl Scanner {
             bytes += item.as_ref().map_or(0, size_of_item);
             items.extend(item);
         };
+        sources.iter().try_for_each(|it| self.ledgers.stores.require_open_since(&before, it.at.group))?;
         sources.iter().try_for_each(|it| self.ledgers.require_retained(it.at.group, it.at.height))?;
         Ok((items, sources.first().ok_or(RpcError::CursorInvalid)?.at, next))
     }
@@ -216,7 +220,7 @@ impl Scanner {
         (key, group): (&Key, GroupId),
     ) -> Result<Option<ScanItem>, RpcError> {
         let (_, height) = heights.iter().find(|(id, _)| *id == group).ok_or(RpcError::CursorInvalid)?;
-        let entry = patches.apply(key, self.ledgers.store(group)?.entry_at(key, *height));
+        let entry = patches.apply(key, self.ledgers.read(group, |store| Ok(store.entry_at(key, *height)))?);
         Ok(entry.map(|entry| ScanItem {
             provisional: patches.is_provisional(key),
             ..scan_item(key, Some(&entry))

@@ -1,7 +1,6 @@
 //! Paginated lists: transactions and key history (both newest first), and equivocation evidence.
 
 use super::Reader;
-use crate::api::backend::errors::not_started;
 use crate::api::backend::views::{outcome_of, size_of_value, value_view, version_of};
 use crate::remote::slot_moving;
 use std::cmp::Reverse;
@@ -65,9 +64,10 @@ impl Reader {
                     return Err(RpcError::CursorInvalid);
                 }
                 let place = ListPlace { height, place };
-                let store = self.ledgers.store(group)?;
-                let gap = account.and_then(|_| gap_from(store, group, place));
-                let listed = list_of(store, group, account.as_ref(), place, limit).into_iter();
+                let (gap, listed) = self.ledgers.read(group, |store| {
+                    let gap = account.and_then(|_| gap_from(store, group, place));
+                    Ok((gap, list_of(store, group, account.as_ref(), place, limit).into_iter()))
+                })?;
                 let order = |item: &ListedTransaction| {
                     (Reverse(item.time_ms), group, Reverse((item.height, item.index)))
                 };
@@ -103,14 +103,11 @@ impl Reader {
 
     /// Returns cursors at the tip of one group, or of all hosted groups.
     fn newest_of(&self, group: Option<GroupId>) -> Result<Vec<ListFrom>, RpcError> {
-        let newest = |group: GroupId, store: &LedgerStore| {
-            let newest = store.tip().ok_or_else(not_started)?;
+        let newest = |group: GroupId| {
+            let newest = self.ledgers.point(group, At::Latest)?.height;
             Ok(ListFrom { group, newest, next: Some((newest, u32::MAX)) })
         };
-        match group {
-            Some(group) => newest(group, self.ledgers.store(group)?).map(|one| vec![one]),
-            None => self.ledgers.stores.iter().map(|(group, store)| newest(*group, store)).collect(),
-        }
+        group.map_or_else(|| self.ledgers.stores.hosted(), |one| vec![one]).into_iter().map(newest).collect()
     }
 
     /// Returns a page of a key's history from one of its owners, and the owner with which it continues.
@@ -130,7 +127,7 @@ impl Reader {
                     (group, At::Height(from.newest), Some(from.next))
                 }
                 Some((_, HistoryOwner { group, lost_by: Some(id) })) => {
-                    self.ledgers.store(group)?;
+                    self.ledgers.require_readable(group)?;
                     let lost_at = self.ledgers.tenure(group).and_then(|it| Some(it.handoff(id)?.height));
                     (group, At::Height(lost_at.ok_or_else(slot_moving)?.saturating_sub(1)), None)
                 }
@@ -139,9 +136,10 @@ impl Reader {
             self.ledgers.require_held(point, slot, at)?;
             let arrival = self.ledgers.tenure(group).and_then(|it| it.latest(slot, point.height).cloned());
             let heights = (next.unwrap_or(point.height), arrival.as_ref().map(|it| it.height));
-            let mut slice = self.read_versions(key, point, heights, limit)?;
+            let mut slice =
+                self.ledgers.read(group, |store| self.read_versions(store, key, point, heights, limit))?;
             // Versions since a pruned arrival may be gone, and the former owner's would hide that gap.
-            let floor = self.ledgers.store(group)?.floor();
+            let floor = self.ledgers.read(group, |store| Ok(store.floor()))?;
             let Some(Handoff { plan, .. }) = arrival.filter(|it| slice.next.is_none() && it.height >= floor)
             else {
                 return Ok((
@@ -151,7 +149,7 @@ impl Reader {
             };
             let former = Some(HistoryOwner { group: plan.source, lost_by: Some(plan.id) });
             slice.next = Some(HistoryFrom { newest: 0, next: 0 });
-            if !slice.items.is_empty() || !self.ledgers.stores.contains_key(&plan.source) {
+            if !slice.items.is_empty() || !self.ledgers.stores.topology.hosts(plan.source) {
                 return Ok((slice, former));
             }
             from = slice.next.map(|next| (next, former));
@@ -161,12 +159,13 @@ impl Reader {
     /// Reads a key's versions from the height `first` down. Those up to `arrived` are copies from its former owner.
     fn read_versions(
         &self,
+        store: &LedgerStore,
         key: &Key,
         point: ReadPoint,
         (first, arrived): (Height, Option<Height>),
         limit: usize,
     ) -> Result<HistorySlice, RpcError> {
-        let (group, store) = (point.group, self.ledgers.store(point.group)?);
+        let group = point.group;
         let (mut items, mut next, mut bytes, mut missing) = (Vec::new(), None, 0, None);
         store.visit_versions(key, first, |height, entry| {
             // Below the floor, the height of a version no longer tells on which side of the arrival it was.

@@ -28,10 +28,11 @@ impl Reader {
             return Err(RpcError::CursorInvalid);
         }
         let owns = |key: &Key| self.ledgers.group_of(key) == group;
-        let store = self.ledgers.store(group)?;
-        let (locks, next) = reading::locks(store, &owns, from.as_ref(), limit, MAX_RECORDS);
-        let next = next.map(|LockPlace { record, key }| LockNext { record: record.0, key: key.0 });
-        Ok(LockSlice { items: locks.into_iter().map(|lock| view(lock, store)).collect(), next })
+        self.ledgers.read_current(group, |store| {
+            let (locks, next) = reading::locks(store, &owns, from.as_ref(), limit, MAX_RECORDS);
+            let next = next.map(|LockPlace { record, key }| LockNext { record: record.0, key: key.0 });
+            Ok(LockSlice { items: locks.into_iter().map(|lock| view(lock, store)).collect(), next })
+        })
     }
 
     pub(crate) fn read_in_doubt(
@@ -40,14 +41,15 @@ impl Reader {
         other: GroupId,
         from: Option<Height>,
     ) -> Result<InDoubtPage, RpcError> {
-        let store = self.ledgers.store(group)?;
-        let prepared = if from.is_none() { in_doubt::prepared(store, other) } else { Vec::new() };
-        let applied = in_doubt::applied(store, &self.ledgers.directory(), other, from);
-        Ok(InDoubtPage {
-            prepared: prepared.into_iter().map(IdText).collect(),
-            applied: applied.ids.into_iter().map(IdText).collect(),
-            next: applied.next,
-            pruned: applied.is_pruned,
+        self.ledgers.read_current(group, |store| {
+            let prepared = if from.is_none() { in_doubt::prepared(store, other) } else { Vec::new() };
+            let applied = in_doubt::applied(store, &self.ledgers.directory(), other, from);
+            Ok(InDoubtPage {
+                prepared: prepared.into_iter().map(IdText).collect(),
+                applied: applied.ids.into_iter().map(IdText).collect(),
+                next: applied.next,
+                pruned: applied.is_pruned,
+            })
         })
     }
 }

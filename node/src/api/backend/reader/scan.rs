@@ -44,7 +44,7 @@ impl Reader {
             if is_new { self.ledgers.directory().map_version() } else { map.unwrap_or(FIRST_VERSION) };
         let map = Some(version).filter(|version| *version != FIRST_VERSION);
         let (group, key) = from.map_or((FIRST_WITH_KEYS, None), |from| (from.group, from.key));
-        let hosted = self.ledgers.stores.keys().copied();
+        let hosted = self.ledgers.stores.hosted().into_iter();
         let mut all: BTreeSet<GroupId> =
             hosted.chain(self.ledgers.remote.groups()).chain(self.ledgers.remote.retired()).collect();
         if group < FIRST_WITH_KEYS || !all.contains(&group) {
@@ -66,9 +66,10 @@ impl Reader {
         let mut steps = SCAN_STEPS;
         loop {
             let group = groups.next().ok_or(RpcError::CursorInvalid)?;
-            let (point, slots) = self.part_of_scan(group, (version, &wanted), at)?;
-            let mut slice =
-                scan(self.ledgers.store(group)?, (&range, order, slots.as_ref()), limit, point, &mut steps);
+            let mut slice = self.ledgers.read(group, |store| {
+                let (point, slots) = self.part_of_scan(group, (version, &wanted), at)?;
+                Ok(scan(store, (&range, order, slots.as_ref()), limit, point, &mut steps))
+            })?;
             self.ledgers.require_retained(group, slice.at.height)?;
             let Some(other) = groups.peek().filter(|_| slice.next.is_none()) else {
                 return Ok((slice, map));

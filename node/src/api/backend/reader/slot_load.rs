@@ -42,40 +42,42 @@ fn estimate_bytes(store: &dyn Store, counts: &[u64]) -> Vec<u64> {
 
 impl Reader {
     pub(crate) fn read_slot_load(&self, group: GroupId) -> Result<SlotLoad, RpcError> {
-        let (store, tip) = (self.ledgers.store(group)?, self.ledgers.point(group, At::Latest)?);
-        let (now_ms, mut window_ms) = (self.ledgers.shared.clock.wall_ms(), LOAD_WINDOW_MS);
-        let (mut counts, mut ids) = (BTreeMap::<Key, u64>::new(), HashSet::new());
-        let (mut accesses, mut bytes) = (0, 0);
-        for block in (1..=tip.height).rev().map_while(|height| store.block(height)) {
-            let age_ms = now_ms.saturating_sub(block.header.time_ms);
-            if age_ms >= LOAD_WINDOW_MS || accesses >= MAX_ACCESSES || bytes >= MAX_BLOCK_BYTES {
-                window_ms = age_ms.clamp(1, LOAD_WINDOW_MS);
-                break;
-            }
-            bytes += witan_types::codec::encoded_length(&*block);
-            // A deferred transaction is in several blocks.
-            for tx in block.payload.transactions().filter(|tx| ids.insert(tx.id())) {
-                for key in keys(&tx.transaction) {
-                    *counts.entry(key.into_owned()).or_default() += 1;
-                    accesses += 1;
+        self.ledgers.read(group, |store| {
+            let tip = self.ledgers.point(group, At::Latest)?;
+            let (now_ms, mut window_ms) = (self.ledgers.shared.clock.wall_ms(), LOAD_WINDOW_MS);
+            let (mut counts, mut ids) = (BTreeMap::<Key, u64>::new(), HashSet::new());
+            let (mut accesses, mut bytes) = (0, 0);
+            for block in (1..=tip.height).rev().map_while(|height| store.block(height)) {
+                let age_ms = now_ms.saturating_sub(block.header.time_ms);
+                if age_ms >= LOAD_WINDOW_MS || accesses >= MAX_ACCESSES || bytes >= MAX_BLOCK_BYTES {
+                    window_ms = age_ms.clamp(1, LOAD_WINDOW_MS);
+                    break;
+                }
+                bytes += witan_types::codec::encoded_length(&*block);
+                // A deferred transaction is in several blocks.
+                for tx in block.payload.transactions().filter(|tx| ids.insert(tx.id())) {
+                    for key in keys(&tx.transaction) {
+                        *counts.entry(key.into_owned()).or_default() += 1;
+                        accesses += 1;
+                    }
                 }
             }
-        }
-        let rate = |(key, count): (Key, u64)| HotKey {
-            slot: slot_of(&key),
-            key: key.0.into(),
-            load: count * 60_000 / window_ms,
-        };
-        let mut hot_keys: Vec<HotKey> = counts.into_iter().map(rate).collect();
-        let mut load = vec![0; usize::from(SLOTS)];
-        for key in &hot_keys {
-            load.get_mut(usize::from(key.slot)).into_iter().for_each(|load| *load += key.load);
-        }
-        hot_keys.sort_by_key(|key| Reverse(key.load));
-        hot_keys.truncate(MAX_HOT_KEYS);
-        let counts = (0..SLOTS).zip(self.ledgers.view(group)?.proofs.key_counts());
-        let keys: Vec<u64> =
-            counts.map(|(slot, count)| if self.ledgers.holds(tip, slot) { count } else { 0 }).collect();
-        Ok(SlotLoad { bytes: estimate_bytes(store, &keys), keys, load, window_ms, hot_keys })
+            let rate = |(key, count): (Key, u64)| HotKey {
+                slot: slot_of(&key),
+                key: key.0.into(),
+                load: count * 60_000 / window_ms,
+            };
+            let mut hot_keys: Vec<HotKey> = counts.into_iter().map(rate).collect();
+            let mut load = vec![0; usize::from(SLOTS)];
+            for key in &hot_keys {
+                load.get_mut(usize::from(key.slot)).into_iter().for_each(|load| *load += key.load);
+            }
+            hot_keys.sort_by_key(|key| Reverse(key.load));
+            hot_keys.truncate(MAX_HOT_KEYS);
+            let counts = (0..SLOTS).zip(self.ledgers.view(group)?.proofs.key_counts());
+            let keys: Vec<u64> =
+                counts.map(|(slot, count)| if self.ledgers.holds(tip, slot) { count } else { 0 }).collect();
+            Ok(SlotLoad { bytes: estimate_bytes(store, &keys), keys, load, window_ms, hot_keys })
+        })
     }
 }

@@ -19,16 +19,19 @@ const SEAL_TIMEOUT: Duration = Duration::from_secs(1);
 impl Reader {
     /// Reads the stored entry, which may have expired.
     fn read_entry(&self, group: GroupId, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
-        let point = self.ledgers.point(group, at)?;
-        self.ledgers.require_held(point, slot_of(key), at)?;
-        let entry = self.ledgers.store(group)?.entry_at(key, point.height);
-        self.ledgers.require_retained(group, point.height).map(|()| (point, entry))
+        self.ledgers.read(group, |store| {
+            let point = self.ledgers.point(group, at)?;
+            self.ledgers.require_held(point, slot_of(key), at)?;
+            let entry = store.entry_at(key, point.height);
+            self.ledgers.require_retained(group, point.height).map(|()| (point, entry))
+        })
     }
 
     pub(crate) async fn read_value(&self, key: &Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
         let slot = slot_of(key);
         let group = self.ledgers.server_of(slot);
-        if self.ledgers.remote.has(group) {
+        let is_forwarded = if prove { self.forwards_proof(group, at) } else { self.forwards(group, at) };
+        if is_forwarded {
             return self.read_state_remote(group, key, at, prove).await;
         } else if prove {
             return self.read_proved(group, key, at).await;
@@ -38,17 +41,23 @@ impl Reader {
         {
             return Ok(state_value(key, Some(&entry), at));
         }
-        let (point, entry) = self.read_entry(group, key, at)?;
-        let store = self.ledgers.store(group)?;
-        let entry = entry.filter(|entry| !has_expired(store, entry, point.height));
-        self.ledgers.require_retained(group, point.height).map(|()| state_value(key, entry.as_ref(), point))
+        self.ledgers.read(group, |store| {
+            let (point, entry) = self.read_entry(group, key, at)?;
+            let entry = entry.filter(|entry| !has_expired(store, entry, point.height));
+            self.ledgers
+                .require_retained(group, point.height)
+                .map(|()| state_value(key, entry.as_ref(), point))
+        })
     }
 
     /// The fast path for most reads: a single lookup of the key's latest entry. The entry is valid at the latest
     /// announced block if it was written at or below that height; otherwise this returns `None`.
     fn read_newest(&self, group: GroupId, key: &Key) -> Option<(ReadPoint, Entry)> {
-        let point = self.ledgers.shared.flushed(group)?;
-        let entry = self.ledgers.store(group).ok()?.entry(key)?;
+        let newest = self
+            .ledgers
+            .read_current(group, |store| Ok(self.ledgers.shared.flushed(group).zip(store.entry(key))));
+        let (point, entry) =
+            newest.ok()?.filter(|(at, _)| at.height >= self.ledgers.remote.read_floor(group))?;
         // A renewal keeps the version, so that of an expiring entry does not date it.
         (entry.version.height() <= point.height && entry.expires_at_ms().is_none()).then_some((point, entry))
     }
@@ -63,24 +72,25 @@ impl Reader {
         } else {
             at
         };
-        let (point, entry) = self.read_entry(group, key, at)?;
-        let store = self.ledgers.store(point.group)?;
-        let sealed = store.sealed_tip();
-        if point.height > sealed || sealed == 0 {
-            return Err(RpcError::FutureHeight { height: sealed });
-        }
-        let proofs = &self.ledgers.view(point.group)?.proofs;
-        let oldest_height = proofs.oldest().unwrap_or(0).max(1);
-        let pruned = RpcError::Pruned { oldest_height };
-        let proof = proofs.prove(point.height, key).ok_or_else(|| pruned.clone())?;
-        require_serving(proof.marker)?;
-        let (header, seal) = store.header(point.height).zip(store.seal(point.height)).ok_or(pruned)?;
-        self.ledgers.require_provable(&header)?;
-        let header = SealedHeader { header, seal };
-        let portable = PortableStateProof { header, key: key.clone(), entry, proof };
-        let mut value = state_value(key, proved_entry(&portable), point);
-        value.proof = Some(ProofView::new(portable.encode()));
-        Ok(value)
+        self.ledgers.read(group, |store| {
+            let (point, entry) = self.read_entry(group, key, at)?;
+            let sealed = store.sealed_tip();
+            if point.height > sealed || sealed == 0 {
+                return Err(RpcError::FutureHeight { height: sealed });
+            }
+            let proofs = &self.ledgers.view(point.group)?.proofs;
+            let oldest_height = proofs.oldest().unwrap_or(0).max(1);
+            let pruned = RpcError::Pruned { oldest_height };
+            let proof = proofs.prove(point.height, key).ok_or_else(|| pruned.clone())?;
+            require_serving(proof.marker)?;
+            let (header, seal) = store.header(point.height).zip(store.seal(point.height)).ok_or(pruned)?;
+            self.ledgers.require_provable(&header)?;
+            let header = SealedHeader { header, seal };
+            let portable = PortableStateProof { header, key: key.clone(), entry, proof };
+            let mut value = state_value(key, proved_entry(&portable), point);
+            value.proof = Some(ProofView::new(portable.encode()));
+            Ok(value)
+        })
     }
 
     pub(crate) async fn read_states(&self, keys: &[Key], at: At) -> Result<ManyValues, RpcError> {
@@ -91,7 +101,7 @@ impl Reader {
             found.iter().map(|(group, read)| (*group, read.point(*group))).collect();
         let mut entries: BTreeMap<GroupId, _> =
             found.into_iter().map(|(group, read)| (group, read.proofs.into_iter())).collect();
-        let mut items = Vec::with_capacity(keys.len());
+        let (mut items, before) = (Vec::with_capacity(keys.len()), self.ledgers.stores.verdicts());
         for (key, group) in keys.iter().zip(groups) {
             if let Some(proofs) = entries.get_mut(&group) {
                 items.push(scan_item(key, proofs.next().as_ref().and_then(proved_entry)));
@@ -102,20 +112,22 @@ impl Reader {
                 Slot::Vacant(new) => new.insert(self.ledgers.point(group, at)?),
             };
             self.ledgers.require_held(*point, slot_of(key), at)?;
-            let store = self.ledgers.store(group)?;
-            let entry =
-                store.entry_at(key, point.height).filter(|entry| !has_expired(store, entry, point.height));
+            let entry = self.ledgers.read(group, |store| {
+                Ok(store.entry_at(key, point.height).filter(|entry| !has_expired(store, entry, point.height)))
+            })?;
             items.push(scan_item(key, entry.as_ref()));
         }
-        let mut hosted = points.values().filter(|point| self.ledgers.stores.contains_key(&point.group));
-        hosted.try_for_each(|point| self.ledgers.require_retained(point.group, point.height))?;
+        for point in points.values().filter(|point| !entries.contains_key(&point.group)) {
+            self.ledgers.stores.require_open_since(&before, point.group)?;
+            self.ledgers.require_retained(point.group, point.height)?;
+        }
         Ok(ManyValues { items, at: points.into_values().collect(), heights: Vec::new(), out_of_touch: false })
     }
 
     pub(crate) async fn read_account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
         let key = Key::balance_of(&account);
         let group = self.ledgers.server_of(slot_of(&key));
-        let (at, entry) = if self.ledgers.remote.has(group) {
+        let (at, entry) = if self.forwards(group, at) {
             self.read_entry_remote(group, &key, at).await?
         } else {
             self.read_entry(group, &key, at)?

@@ -103,8 +103,10 @@ impl Tracker {
     }
 
     pub(super) fn searches_for(&self, tx: Subject) -> BTreeMap<GroupId, Search> {
-        let Some(root) = self.ledgers.stores.get(&GroupId::ROOT) else { return BTreeMap::new() };
-        searches((&self.ledgers.directory(), &root.snapshot()), &self.ledgers.genesis.parameters, tx)
+        let (directory, parameters) = (self.ledgers.directory(), &self.ledgers.genesis.parameters);
+        self.ledgers
+            .read(GroupId::ROOT, |root| Ok(searches((&directory, &root.snapshot()), parameters, tx)))
+            .unwrap_or_default()
     }
 
     fn own_findings(&self, group: GroupId, search: &Search) -> Findings {
@@ -112,12 +114,13 @@ impl Tracker {
     }
 
     pub(crate) fn search_here(&self, group: GroupId, search: &Search) -> Finding {
-        let Some(store) = self.ledgers.stores.get(&group) else { return Finding::Inconclusive };
-        match search.run(&store.snapshot(), self.ledgers.genesis.parameters.max_tx_lifetime_ms) {
-            finding if finding != Finding::Recorded && self.ledgers.shared.has_expired(&search.id) => {
+        let lifetime_ms = self.ledgers.genesis.parameters.max_tx_lifetime_ms;
+        match self.ledgers.read(group, |store| Ok(search.run(&store.snapshot(), lifetime_ms))) {
+            Err(_) => Finding::Inconclusive,
+            Ok(finding) if finding != Finding::Recorded && self.ledgers.shared.has_expired(&search.id) => {
                 Finding::Expired
             }
-            finding => finding,
+            Ok(finding) => finding,
         }
     }
 }

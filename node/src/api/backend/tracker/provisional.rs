@@ -87,30 +87,37 @@ impl Tracker {
         id: &TxId,
         reads: &[(Key, Stamp)],
     ) -> Vec<Option<Stamp>> {
-        let Some(store) = self.ledgers.stores.get(&group).filter(|_| !reads.is_empty()) else {
+        if reads.is_empty() {
             return Vec::new();
-        };
-        // Without a decision, the coordinator is not consulted.
-        let applied_at = match reading::step(store, GroupId::ROOT, id, None) {
-            Step::Applied(Some(height)) => self.ledgers.point(group, At::Height(height)).ok(),
-            _ => None,
-        };
-        let own_indexes = LazyCell::new(|| -> BTreeSet<u32> {
-            applied_at.iter().flat_map(|at| store.receipts(at.height)).map(|receipt| receipt.index).collect()
+        }
+        let stamps = self.ledgers.read(group, |store| {
+            // Without a decision, the coordinator is not consulted.
+            let applied_at = match reading::step(store, GroupId::ROOT, id, None) {
+                Step::Applied(Some(height)) => self.ledgers.point(group, At::Height(height)).ok(),
+                _ => None,
+            };
+            let own_indexes = LazyCell::new(|| -> BTreeSet<u32> {
+                applied_at
+                    .iter()
+                    .flat_map(|at| store.receipts(at.height))
+                    .map(|receipt| receipt.index)
+                    .collect()
+            });
+            let confirm = |(key, read): &(Key, Stamp)| {
+                let stamp_at = |height| store.entry_at(key, height).map(Stamp::from);
+                let has_existed = stamp_at(read.version.height()) == Some(*read)
+                    || store.entry(key).map(Stamp::from) == Some(*read);
+                if has_existed {
+                    return Some(*read);
+                }
+                let height = applied_at.filter(|at| self.ledgers.holds(*at, slot_of(key)))?.height;
+                let around = (stamp_at(height.checked_sub(1)?), stamp_at(height));
+                final_stamp(*read, height, around, |index| own_indexes.contains(&index))
+                    .filter(|_| store.floor() < height)
+            };
+            Ok(reads.iter().map(confirm).collect())
         });
-        let confirm = |(key, read): &(Key, Stamp)| {
-            let stamp_at = |height| store.entry_at(key, height).map(Stamp::from);
-            let has_existed = stamp_at(read.version.height()) == Some(*read)
-                || store.entry(key).map(Stamp::from) == Some(*read);
-            if has_existed {
-                return Some(*read);
-            }
-            let height = applied_at.filter(|at| self.ledgers.holds(*at, slot_of(key)))?.height;
-            let around = (stamp_at(height.checked_sub(1)?), stamp_at(height));
-            final_stamp(*read, height, around, |index| own_indexes.contains(&index))
-                .filter(|_| store.floor() < height)
-        };
-        reads.iter().map(confirm).collect()
+        stamps.unwrap_or_default()
     }
 }
 

@@ -101,7 +101,7 @@ impl Tracker {
         let outcome = status
             .group
             .zip(status.height)
-            .and_then(|(group, height)| self.ledgers.stores.get(&group)?.outcome(height));
+            .and_then(|(group, height)| self.ledgers.stores.find(group, |store| store.outcome(height)));
         Found { status, block_id: outcome.map(|outcome| outcome.block_id) }
     }
 

@@ -48,13 +48,10 @@ impl Tracker {
 
     /// Finds the receipt of a transaction that a hosted group coordinated.
     pub(crate) fn find(&self, id: &TxId) -> Option<Executed> {
-        let (group, (height, receipt)) = self
-            .ledgers
-            .stores
-            .served()
-            .find_map(|(group, store)| store.find_transaction(id).map(|found| (*group, found)))?;
-        let sealed = self.ledgers.stores.get(&group).is_some_and(|store| height <= store.sealed_tip());
-        Some(Executed { group, height, sealed, receipt })
+        self.ledgers.stores.find_any(|group, store| {
+            let (height, receipt) = store.find_transaction(id)?;
+            Some(Executed { group, height, sealed: height <= store.sealed_tip(), receipt })
+        })
     }
 
     /// Builds a status from a receipt and the known progress of remote participants.
@@ -87,10 +84,10 @@ impl Tracker {
 
     /// Returns the status of a transaction that its coordinator has not decided yet.
     fn pending(&self, id: &TxId) -> Option<TxStatusView> {
-        let (group, known): (GroupId, CoordinatorRecord) =
-            self.ledgers.stores.served().find_map(|(group, store)| {
-                reading::coordinator_record(store, id).map(|known| (*group, known))
-            })?;
+        let (group, known): (GroupId, CoordinatorRecord) = self
+            .ledgers
+            .stores
+            .find_any(|group, store| reading::coordinator_record(store, id).map(|known| (group, known)))?;
         let participants: Vec<GroupId> = known.participants.to_vec();
         Some(self.pending_since(id, group, known.since_height, &participants, &Parts::new()))
     }
@@ -104,7 +101,7 @@ impl Tracker {
         participants: &[GroupId],
         parts: &Parts,
     ) -> TxStatusView {
-        let own = self.ledgers.stores.get(&group).and_then(|store| reading::three_phase_step(store, id));
+        let own = self.ledgers.stores.find(group, |store| reading::three_phase_step(store, id));
         let (phase, height) = own.map_or((Phase::Pending, Some(since)), phase_of_step);
         let asked = PhaseView { group, phase, height };
         let others = participants.iter().map(|other| self.phase_of(group, id, *other, None, parts));
@@ -115,10 +112,9 @@ impl Tracker {
 
     /// Whether a participant has applied the coordinator's decision.
     fn has_applied_decision(&self, coordinator: GroupId, participant: &Participant, parts: &Parts) -> bool {
-        match self.ledgers.stores.get(&participant.group) {
-            Some(store) => reading::has_heard(store, coordinator, participant),
-            None => parts.get(&participant.group).is_some_and(|(heard, _)| *heard),
-        }
+        self.ledgers
+            .read(participant.group, |store| Ok(reading::has_heard(store, coordinator, participant)))
+            .unwrap_or_else(|_| parts.get(&participant.group).is_some_and(|(heard, _)| *heard))
     }
 
     fn phases_of(
@@ -153,10 +149,8 @@ impl Tracker {
         decision: Option<SentDecision>,
         parts: &Parts,
     ) -> PhaseView {
-        let step = match self.ledgers.stores.get(&group) {
-            Some(store) => reading::step(store, coordinator, id, decision),
-            None => parts.get(&group).map_or(Step::Asked, |(_, step)| *step),
-        };
+        let own = self.ledgers.read(group, |store| Ok(reading::step(store, coordinator, id, decision)));
+        let step = own.unwrap_or_else(|_| parts.get(&group).map_or(Step::Asked, |(_, step)| *step));
         let (phase, height) = phase_of_step(step);
         PhaseView { group, phase, height }
     }

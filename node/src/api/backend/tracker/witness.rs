@@ -76,11 +76,9 @@ impl Tracker {
 
     /// The attempt for which a hosted shard holds locks.
     fn attempt_here(&self, id: TxId) -> Option<Attempt> {
-        self.ledgers.stores.served().find_map(|(_, store)| {
-            match store.entry(&Record::Attempt(id).key())?.value {
-                Value::Record(bytes) => Some(AttemptRecord::decode(&bytes).ok()?.attempt),
-                _ => None,
-            }
+        self.ledgers.stores.find_any(|_, store| match store.entry(&Record::Attempt(id).key())?.value {
+            Value::Record(bytes) => Some(AttemptRecord::decode(&bytes).ok()?.attempt),
+            _ => None,
         })
     }
 
@@ -131,15 +129,16 @@ impl Tracker {
     fn testimony_here(&self, id: &TxId, parties: &Parties) -> Option<Testimony> {
         let asks = |group: &GroupId| parties.lack_coordinator && parties.shards.contains(group);
         self.verdict(id, parties).or_else(|| {
-            let mut stores = self.ledgers.stores.served().filter(|(group, _)| asks(group));
-            stores.find_map(|(group, store)| Some((*group, reading::ending(store, id)?)))
+            let ending =
+                |group| self.ledgers.stores.find(group, |it| Some((group, reading::ending(it, id)?)));
+            self.ledgers.stores.hosted().into_iter().filter(asks).find_map(ending)
         })
     }
 
     fn verdict(&self, id: &TxId, parties: &Parties) -> Option<Testimony> {
-        self.ledgers.require_served(GroupId::ROOT).ok()?;
-        let root = self.ledgers.stores.get(&GroupId::ROOT)?;
-        let verdict = reading::final_verdict(root, id, |appellant| parties.shards.contains(&appellant))?;
+        let verdict = self.ledgers.stores.find(GroupId::ROOT, |root| {
+            reading::final_verdict(root, id, |appellant| parties.shards.contains(&appellant))
+        })?;
         let ending =
             Ending { commits: verdict.commits, has_reads: verdict.attempt.has_reads, height: verdict.height };
         Some((GroupId::ROOT, ending))

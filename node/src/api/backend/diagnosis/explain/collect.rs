@@ -17,6 +17,7 @@ use witan_ledger::directory::Validator;
 use witan_ledger::records::reading::{self, StoredLock};
 use witan_ledger::{Directory, Store as _};
 use witan_p2p::{HandshakeFailure, OtherChain};
+use witan_replica::Abstention;
 use witan_rpc::view::{Explanation, Health};
 use witan_storage::{MAX_EVIDENCE, StoredEvidence};
 use witan_types::{ChainId, GroupId, Key, NodeId, ValidatorIndex};
@@ -76,6 +77,7 @@ impl Diagnosis {
         let groups: Vec<GroupSituation> =
             views.iter().map(|view| self.group_situation(view, &connected, &refused, now)).collect();
         let space = self.disk.space().clone();
+        let hosted = || views.iter().map(|view| view.status.group);
         Situation {
             parameters: self.ledgers.genesis.parameters.clone(),
             node: self.own_name(),
@@ -86,10 +88,8 @@ impl Diagnosis {
             missing_key: seats
                 .find_map(|member| membership::missing_key(member, self.ledgers.node, &self.ledgers.keys)),
             sources: connected.iter().filter(is_source).map(|node| self.name_of(node)).collect(),
-            abandoned: views
-                .iter()
-                .filter_map(|view| view.status.abandoned.map(|_| view.status.group))
-                .collect(),
+            abandoned: hosted().filter(|it| self.ledgers.stores.verdicts().is_abandoned(*it)).collect(),
+            catching_up: hosted().filter(|it| self.ledgers.stores.is_catching_up(*it)).collect(),
             live: self.ledgers.shared.is_live(),
             stopping: self.ledgers.shared.is_stopping(),
             is_validator: self.ledgers.own_place().is_some(),
@@ -191,6 +191,7 @@ impl Diagnosis {
                 || (self.ledgers.keys.contains(&entry.key) && !connected.contains(&entry.node)),
         });
         let (consensus, (view, leader)) = (status.consensus.as_ref(), super::super::network::view_of(status));
+        let abstention = self.ledgers.stores.verdicts().may_vote(status.group).err();
         let next = status.next_timeout.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         GroupSituation {
             stuck_after: self.ledgers.genesis.parameters.scale(super::situation::STUCK_AFTER),
@@ -200,7 +201,7 @@ impl Diagnosis {
             quorum: status.quorum,
             quorum_reported: status.has_quorum && reached.len() < status.quorum,
             is_outdated: !status.has_quorum
-                && status.abandoned.is_none()
+                && abstention != Some(Abstention::Abandoned)
                 && (self.ledgers.shared.view(GroupId::ROOT).is_some_and(|root| root.status.lacks_recovery)
                     || membership::is_superseded(&self.ledgers.directory(), &status.epoch.record, connected)),
             height: status.tip.height,
@@ -214,8 +215,8 @@ impl Diagnosis {
             next_timeout_ms: next,
             has_work: status.has_work,
             contradicted: status.contradicted,
-            waits_for_disk: status.waits_for_disk,
-            has_outdated_log: status.has_outdated_log,
+            waits_for_disk: abstention == Some(Abstention::SlowDisk),
+            has_outdated_log: abstention == Some(Abstention::OutdatedLog),
             broken_channels: status.broken_channels.clone(),
             unverified_channels: status.unverified_channels.clone(),
             stalled: progress.stalled(now),
@@ -263,7 +264,7 @@ impl Diagnosis {
                     let connected = connected.contains(&entry.node);
                     Member {
                         name: entry.name.clone(),
-                        reached: connected && self.ledgers.stores.topology.counts(group, entry.node),
+                        reached: connected && self.ledgers.stores.verdicts().counts(group, entry.node),
                         connected,
                         heard: connected,
                         is_me: false,
@@ -295,25 +296,28 @@ impl Diagnosis {
     fn locks_held(&self) -> Vec<Lock> {
         let now_ms = self.ledgers.shared.clock.wall_ms();
         let mut held: Vec<Lock> = Vec::new();
-        for (group, store) in self.ledgers.stores.iter() {
-            let owns = |key: &Key| self.ledgers.group_of(key) == *group;
-            let (locks, _) = reading::locks(store, &owns, None, MAX_LOCKED, MAX_RECORDS);
-            for StoredLock { key, id, since_height, awaits, .. } in locks {
-                let transaction = shortened(&id.to_string());
-                let known = held.iter_mut().find(|it| it.group == *group && it.transaction == transaction);
-                if let Some(known) = known {
-                    known.more += 1;
-                    continue;
+        for group in &self.ledgers.stores.hosted() {
+            self.ledgers.stores.inspect_unguarded(*group, |store| {
+                let owns = |key: &Key| self.ledgers.group_of(key) == *group;
+                let (locks, _) = reading::locks(store, &owns, None, MAX_LOCKED, MAX_RECORDS);
+                for StoredLock { key, id, since_height, awaits, .. } in locks {
+                    let transaction = shortened(&id.to_string());
+                    let known =
+                        held.iter_mut().find(|it| it.group == *group && it.transaction == transaction);
+                    if let Some(known) = known {
+                        known.more += 1;
+                        continue;
+                    }
+                    let since_ms =
+                        store.header(since_height.max(store.floor())).map_or(now_ms, |header| header.time_ms);
+                    let age = Duration::from_millis(now_ms.saturating_sub(since_ms));
+                    let (group, key) = (*group, shown(&key));
+                    let phase = reading::three_phase_step(store, &id).map(|step| phase_of_step(step).0);
+                    let awaits =
+                        if phase == Some(witan_rpc::Phase::Appealed) { vec![GroupId::ROOT] } else { awaits };
+                    held.push(Lock { group, key, more: 0, transaction, since_height, age, awaits, phase });
                 }
-                let since_ms =
-                    store.header(since_height.max(store.floor())).map_or(now_ms, |header| header.time_ms);
-                let age = Duration::from_millis(now_ms.saturating_sub(since_ms));
-                let (group, key) = (*group, shown(&key));
-                let phase = reading::three_phase_step(store, &id).map(|step| phase_of_step(step).0);
-                let awaits =
-                    if phase == Some(witan_rpc::Phase::Appealed) { vec![GroupId::ROOT] } else { awaits };
-                held.push(Lock { group, key, more: 0, transaction, since_height, age, awaits, phase });
-            }
+            });
         }
         held.sort_by_key(|lock| Reverse(lock.age));
         held

@@ -31,6 +31,8 @@ pub(super) struct Situation {
     pub(super) sources: Vec<String>,
     /// The hosted groups whose ledger holds sealed blocks that a recovery dropped.
     pub(super) abandoned: Vec<GroupId>,
+    /// The hosted shards whose latest state this node does not serve yet.
+    pub(super) catching_up: Vec<GroupId>,
     pub(super) live: bool,
     pub(super) stopping: bool,
     /// Whether this node is a validator.

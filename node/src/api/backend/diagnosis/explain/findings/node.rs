@@ -189,6 +189,17 @@ pub(super) fn state_sync(situation: &Situation, found: &mut Vec<Found>) {
 pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     let replaying = situation.groups.iter().filter(|group| !situation.state_sync.contains_key(&group.group));
+    for group in
+        replaying.clone().filter(|it| it.behind().is_none() && situation.catching_up.contains(&it.group))
+    {
+        let (shard, sealed) = (group.group, group.sealed);
+        let text = format!(
+            "{me} is catching up: it has sealed block {sealed} in group {shard}, and has yet to reach the \
+             height of a quorum."
+        );
+        let fix = "Wait. Until then it forwards reads of keys to the members, and refuses scans.";
+        found.push(critical("SYNCING", Some(shard), &[me], text, fix.to_owned()));
+    }
     for (group, behind) in replaying.filter_map(|group| Some((group, group.behind()?))) {
         let sources = group.members.iter().filter(|member| member.reached && !member.is_me);
         let sources: Vec<&str> = sources.map(|member| member.name.as_str()).collect();
