@@ -10,7 +10,7 @@ use witan_types::{Height, Scheme, SealedHeader};
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 
-/// The duration of the latest timer that `member` set for a decision above `height` in `view`.
+/// The duration of `member`'s latest progress timer, which ends `view` unless a block above `height` is decided.
 fn view_timeout(stage: &Stage, member: usize, view: View, height: Height) -> Duration {
     let timers = stage.timers(member).iter().rev();
     let wait =

@@ -62,7 +62,7 @@ async fn fourteen_nodes_still_hear_a_publisher_after_it_advertises_hundreds_of_m
         }
     }
     tokio::time::sleep(HEARTBEATS).await;
-    // No node forwards, so this arrives on the publisher's own streams or not at all.
+    // No node relays gossip here, so the next message arrives only if the publisher's streams have survived.
     publisher.network.publish(TOPIC, numbered(MANY));
     for node in &mut nodes {
         hear(node, 1).await;

@@ -14,7 +14,8 @@ use witan_types::{Epoch, GroupId, Hash};
 
 /// The folder of the markers in the node's home.
 pub const MARKER_FOLDER: &str = "signed";
-/// Starts the line with the sequence number. Markers of the first release, and those made by hand, lack it.
+/// The prefix of the line with the consensus log's sequence number. Markers of the first release, and those made by
+/// hand, have no such line.
 const RECORDED: &str = "recorded ";
 /// Starts the optional line with the highest epoch that the validator has entered.
 const HIGHEST: &str = "highest epoch ";

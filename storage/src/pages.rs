@@ -133,7 +133,7 @@ impl PageFile {
         })
     }
 
-    /// Keeps a descriptor open and runs the background thread.
+    /// Opens the page file and starts the background thread, unless that is done. Both last until `suspend`.
     pub(crate) fn activate(&self) -> Result<(), StorageError> {
         let mut worker = lock(&self.worker);
         if worker.is_none() {

@@ -73,7 +73,7 @@ fn ballot(number: u8) -> Ballot {
     Ballot { round: number.into(), leader: ValidatorIndex(0) }
 }
 
-/// Appends a new block from the leader of the ballot at `index`, if the chain is shorter than `heights`.
+/// Appends a block proposed in ballot number `index + 1`. Returns `None` if the chain already has `heights` blocks.
 pub fn extend(chain: &mut Chain, heights: usize, index: usize) -> Option<()> {
     let height = chain[..heights].iter().position(|id| *id == 0)?;
     chain[height] = chain[0] * 8 + number(index);
