@@ -19,6 +19,7 @@ mod rounds;
 mod scheduling;
 mod signing;
 pub mod state_sync;
+mod verdicts;
 mod witnesses;
 
 pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
@@ -26,7 +27,7 @@ pub use reads::{MAX_RANGES, NoCut, Subject};
 pub use retention::{PrunePlan, Retention, pinned_heights};
 pub use witnesses::LogWitnesses;
 
-use crate::branch::Discounted;
+use crate::eligibility::{Eligibility, ForShards};
 use crate::event::{
     Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
     Source, Ticket, Timer, Truncation, WriteSeq,
@@ -140,10 +141,7 @@ pub struct Host<R> {
     rerouting: Rerouting,
     /// The last [`Event::RootSealed`] that all shards have received.
     announced: Height,
-    /// The last [`Event::RootAbandoned`] that all shards have received.
-    is_root_abandoned: bool,
-    /// The last [`Event::Discount`] that all shards have received.
-    discounted: Arc<Discounted>,
+    eligibility: Arc<Eligibility>,
     /// A directory whose epochs are announced once the root group is sealed up to this height.
     unsealed: Option<(Height, Arc<Directory>)>,
     /// Whether a newer directory or a new replica waits for the announcement after that.
@@ -171,8 +169,7 @@ impl<R> Host<R> {
             stretch,
             rerouting,
             announced: 0,
-            is_root_abandoned: false,
-            discounted: Arc::default(),
+            eligibility: Arc::default(),
             unsealed: None,
             has_new_epochs: false,
             actions,
@@ -188,11 +185,8 @@ impl<R> Host<R> {
             self.step(now, id, Event::PeerCollects(node));
         }
         self.introduce_signer(now, id);
-        if self.is_root_abandoned && id != GroupId::ROOT {
-            self.step(now, id, Event::RootAbandoned(true));
-        }
-        if *self.discounted != Discounted::default() && id != GroupId::ROOT {
-            self.step(now, id, Event::Discount(Arc::clone(&self.discounted)));
+        if id != GroupId::ROOT {
+            self.announce_verdicts(now, &[id], &ForShards::default());
         }
         if self.has_all_records(id) {
             self.step(now, id, Event::NeverSigned);
@@ -263,6 +257,7 @@ impl<R> Host<R> {
     /// reports before it adds the group again.
     pub fn remove_group(&mut self, id: GroupId) {
         self.groups.remove(&id);
+        self.eligibility.on_closed(id);
         self.requests.retain(|_, request| request.group != id);
         self.rounds.remove(id);
         self.reports.remove(id);
@@ -278,6 +273,7 @@ impl<R> Host<R> {
     pub fn retire(&mut self, now: Now, id: GroupId) {
         self.step(now, id, Event::Retired);
         self.remove_group(id);
+        self.eligibility.on_retired(id);
     }
 
     /// A group's replica, if it is hosted.
@@ -488,19 +484,11 @@ impl<R> Host<R> {
         self.actions.extend(directory.clone().map(|directory| (id, Action::Adopt(directory))));
         self.queue_io(now, id, effects, response);
         if let Some(directory) = directory {
+            self.note_joined_shards(&directory);
             (self.directory, self.has_new_epochs) = (Arc::clone(&directory), true);
             self.step_shards(now, || Event::Directory(Arc::clone(&directory)));
         }
-        if id == GroupId::ROOT {
-            let is_abandoned = self.group(id).is_some_and(|root| root.hides_shard_recoveries());
-            if std::mem::replace(&mut self.is_root_abandoned, is_abandoned) != is_abandoned {
-                self.step_shards(now, || Event::RootAbandoned(is_abandoned));
-            }
-            let discounted = self.group(id).map(Group::discounted).unwrap_or_default();
-            if std::mem::replace(&mut self.discounted, Arc::clone(&discounted)) != discounted {
-                self.step_shards(now, || Event::Discount(Arc::clone(&discounted)));
-            }
-        }
+        self.judge(now, id);
         if is_root_write {
             self.announce_views(now);
             self.announce_epochs(now);

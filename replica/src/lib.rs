@@ -8,7 +8,7 @@
 //! # Steps and effects
 //!
 //! The *host* is the node's event loop or the simulator. It opens a replica from persisted state with
-//! [`open_group`] or [`open_group_screened`], passes each [`Event`] to [`Group::step`] with the current time,
+//! [`open_member`], passes each [`Event`] to [`Group::step`] with the current time,
 //! and applies the returned [`Effects`]: disk writes, messages, timers and client notifications. Completed
 //! writes and fired timers come back as further events. Peer messages first pass through a
 //! [`MessageVerifier`], which borrows no replica state and can run on other threads. The [`host`] module has the
@@ -43,7 +43,7 @@
 //!   replica withholds votes and batch acknowledgements until their data is durable, so an early report can
 //!   cause equivocation or data loss after a power failure.
 //! - On restart, supply all persisted records and batches and the last [`Truncation::stable`] in [`Open`].
-//!   Use [`open_group_screened`] if a key without records may have signed before.
+//!   Pass the last [`Effects::head`] in [`Credentials`], and set `screens` if a key without records may have signed before.
 //! - Authenticate the sender of each peer message, and verify client transactions before submitting them.
 //! - Fire timers, keep [`Now::tick`] monotonic, and report peer connections and failed requests.
 //!
@@ -65,6 +65,7 @@ mod branch;
 mod commit;
 mod context;
 mod deferred;
+mod eligibility;
 mod engine;
 pub mod event;
 mod faults;
@@ -91,6 +92,7 @@ pub mod verify;
 pub use batches::MIN_BATCH_BYTES;
 pub use batches::decode_stored_batch;
 pub use branch::{Branch, Discounted};
+pub use eligibility::{Abstention, Eligibility, Facts, Withheld};
 pub use event::{
     Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
     Source, Ticket, Timer, Truncation, WriteSeq,
@@ -100,6 +102,7 @@ pub use inspection::Inspection;
 pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
+#[allow(deprecated, reason = "released paths")]
 pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
 pub use signer::SignerView;
 pub use signing::{Credentials, founding_of};

@@ -6,6 +6,7 @@
 
 mod contact;
 mod epochs;
+mod facts;
 mod lazy;
 mod remote;
 mod scheduling;
@@ -67,8 +68,10 @@ pub(crate) struct Pipeline<S> {
     has_forked: bool,
     /// When a block was last sealed here, or a quorum last reported the same sealed height.
     confirmed_at: Option<Tick>,
+    catch_up: facts::CatchUp,
     /// The last block that a recovery kept, if it discarded blocks that are sealed here.
     abandoned: Option<Height>,
+    /// The host's verdict that the root group's ledger hides this shard's recoveries.
     is_root_abandoned: bool,
     /// The last epoch that was imposed on this replica.
     imposed: Option<Epoch>,
@@ -107,6 +110,7 @@ impl<S: Store> Pipeline<S> {
             is_leaderless: false,
             has_forked: false,
             confirmed_at: None,
+            catch_up: facts::CatchUp::default(),
             abandoned: None,
             is_root_abandoned: false,
             imposed: None,
@@ -209,28 +213,6 @@ impl<S: Store> Pipeline<S> {
     /// Whether the group's sealed height is more than half a full block response ahead of this node's.
     fn is_far_behind(&self) -> bool {
         self.cx.peers.sealed_elsewhere(&self.cx.members).saturating_sub(self.sealed()) > MAX_BLOCKS as u64 / 2
-    }
-
-    /// Whether this node takes part in consensus.
-    fn votes(&self) -> bool {
-        // Every member of a new network is in screening until a quorum is up, so it must count toward that quorum.
-        let is_about_to_start = self.screening.blocks_engine() && !self.is_far_behind();
-        (self.cx.has_engine || is_about_to_start)
-            && !self.is_paused
-            && !self.is_stranded()
-            // A primary-backup shard needs every member's unsigned acknowledgement, but only one share.
-            && (!self.cannot_sign() || self.cx.members.view().is_some())
-            && !self.is_suspended()
-            && self.abandoned().is_none()
-    }
-
-    /// Whether a primary-backup member refuses its view, and no other view can follow. A recovery of the root group may
-    /// have dropped the one that it has promised.
-    fn is_stranded(&self) -> bool {
-        self.cx.has_engine
-            && self.is_leaderless
-            && self.cx.members.view().is_some()
-            && !self.cx.directory.may_fail_over(self.cx.ledger.tip())
     }
 
     /// The reachable voting validators, including this node if it votes.
@@ -448,6 +430,7 @@ impl<S: Store> Pipeline<S> {
         if self.is_level_with_quorum(step.now) {
             self.confirmed_at = Some(step.now.tick);
         }
+        self.sample_quorum_height(step.now);
         self.sealing.on_heartbeat();
         if self.block_fetcher.last_progress().1 == self.sealed() && !Collection::is_active(&self.cx) {
             self.sealing.retransmit(step);

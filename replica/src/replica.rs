@@ -11,12 +11,14 @@ mod remote;
 mod views;
 
 pub(crate) use open::open_member_with;
+#[allow(deprecated, reason = "released paths")]
 pub use open::{Open, Opened, open_group, open_group_screened, open_member};
 
 use crate::branch::Discounted;
 use crate::commit::Lazy;
 use crate::context::Step;
 use crate::deferred::Deferred;
+use crate::eligibility::{Facts, Position};
 use crate::engine::{EngineInput as Input, EngineOutputs, Running, Startup};
 use crate::event::{Class, Effects, Event, Now, Source, Timer, WriteSeq};
 use crate::faults::PlantedFault;
@@ -163,6 +165,16 @@ pub trait Group: Send + Debug {
     /// For the root group: whether this node cannot learn which of its shards' blocks a recovery has discarded.
     fn hides_shard_recoveries(&self) -> bool {
         self.is_abandoned()
+    }
+    /// The findings from which the host decides whether this node votes in the group and serves it.
+    fn facts(&self) -> Facts {
+        Facts {
+            is_abandoned: self.is_abandoned(),
+            hides_shard_recoveries: self.hides_shard_recoveries(),
+            position: Position::CaughtUp,
+            has_engine: true,
+            ..Facts::default()
+        }
     }
     /// The peers that count toward no quorum. The root group's replica knows them for all groups, hosted or not.
     fn discounted(&self) -> Arc<Discounted> {
@@ -387,6 +399,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.judge_shards();
         }
         self.store_head(step);
+        self.pipeline.update_position(step.now);
         if self.pipeline.abandoned().is_some() {
             let Effects { send, relays, gossip, enrolment, report, .. } = &mut step.effects;
             (*send, *relays, *gossip, *enrolment, *report) = Default::default();
@@ -583,6 +596,10 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn hides_shard_recoveries(&self) -> bool {
         self.is_abandoned() || self.branches.doubts_shards
+    }
+
+    fn facts(&self) -> Facts {
+        Facts { hides_shard_recoveries: self.hides_shard_recoveries(), ..self.pipeline.facts() }
     }
 
     fn discounted(&self) -> Arc<Discounted> {

@@ -5,8 +5,10 @@
 
 use super::Pipeline;
 use crate::branch::Discounted;
+use crate::eligibility::Position;
 use crate::event::Now;
 use witan_ledger::Store;
+use witan_types::Height;
 
 impl<S: Store> Pipeline<S> {
     pub(crate) fn discount(&mut self, discounted: &Discounted) {
@@ -17,22 +19,29 @@ impl<S: Store> Pipeline<S> {
     pub(crate) fn is_confirmed(&self, now: Now) -> bool {
         let is_recent =
             self.confirmed_at.is_some_and(|at| now.tick.0.saturating_sub(at.0) < self.cx.peers.silence());
-        !self.has_forked && (is_recent || self.is_level_with_quorum(now))
+        // Fetching old blocks seals them too.
+        let is_following = is_recent && self.catch_up.position == Position::CaughtUp;
+        !self.has_forked && (is_following || self.is_level_with_quorum(now))
     }
 
-    /// Whether a quorum reports this replica's sealed height. A follower that reaches fewer voters needs all of them.
+    /// Whether a quorum reports this replica's sealed height.
     pub(super) fn is_level_with_quorum(&self, now: Now) -> bool {
+        let (heights, needed) = self.reported_heights(now);
+        heights.into_iter().filter(|height| *height == self.sealed()).count() >= needed
+    }
+
+    /// The voters' sealed heights, and how many of them make a quorum. A follower that reaches fewer needs all of them.
+    pub(super) fn reported_heights(&self, now: Now) -> (Vec<Height>, usize) {
         let (members, voters) = (&self.cx.members, self.voters(now));
-        let level = members.iter().filter(|(index, node)| {
-            voters.contains(index)
-                && (*node == members.own_node()
-                    || self.cx.peers.heartbeat(node).is_some_and(|it| it.sealed == self.sealed()))
+        let heights = voters.iter().filter_map(|index| match members.node(*index)? {
+            node if node == members.own_node() => Some(self.sealed()),
+            node => self.cx.peers.heartbeat(&node).map(|it| it.sealed),
         });
         let needed = match self.is_quorum_reported(now) {
             true => members.deciding_quorum().min(voters.len().max(1)),
             false => members.deciding_quorum(),
         };
-        level.count() >= needed
+        (heights.collect(), needed)
     }
 
     /// A follower may be connected to few validators, so it relies on their reports.

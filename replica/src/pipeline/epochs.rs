@@ -207,6 +207,7 @@ impl<S: Store> Pipeline<S> {
         self.set_directory(Arc::clone(&self.cx.directory));
         (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
         (self.validator, self.batch_fetcher, self.logged, self.collection, self.lazy) = Default::default();
+        self.doubt_position(step.now);
         self.batches.on_epoch(&self.cx, step, &mut self.pool);
         self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
         for node in self.cx.peers.connected().collect::<Vec<_>>() {

@@ -34,3 +34,4 @@ mod screening;
 mod sealing;
 mod trusting;
 mod verifying;
+mod withheld;

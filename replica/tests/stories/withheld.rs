@@ -1,0 +1,45 @@
+//! The verdict on a ledger that lags its group when it opens.
+
+use crate::cluster::GROUP;
+use crate::hosts::Hosts;
+use crate::recovery::copy;
+use witan_replica::{Message, Withheld};
+use witan_types::{Action, EngineKind};
+
+const FOLLOWER: usize = 4;
+
+fn verdict(hosts: &Hosts) -> (Result<(), Withheld>, bool) {
+    let host = hosts.machines[FOLLOWER].host.as_ref().unwrap();
+    (host.eligibility().may_serve_latest(GROUP), hosts.status(FOLLOWER, GROUP).is_in_touch)
+}
+
+#[test]
+fn an_old_or_empty_ledger_is_withheld_until_it_has_caught_up() {
+    for (is_empty, misses_epoch) in [(true, false), (false, false), (false, true)] {
+        let mut hosts = Hosts::upgraded(&[0, 1, 2, 3], 6);
+        let backup = if is_empty { Default::default() } else { copy(&hosts.machines[FOLLOWER].ledgers) };
+        hosts.stop(&[FOLLOWER]);
+        hosts.put();
+        if misses_epoch {
+            hosts.approve(Action::SetEngine { group: GROUP, engine: EngineKind::Pbft });
+        }
+        hosts.machines[FOLLOWER].ledgers = backup;
+        hosts.loses = |group, message| group == GROUP && matches!(message, Message::BlocksRequest { .. });
+        hosts.start(&[FOLLOWER]);
+        assert_eq!(verdict(&hosts), (Err(Withheld::CatchingUp), false));
+        hosts.stop(&[0, 1, 2, 3]);
+        assert_eq!(verdict(&hosts).0, Err(Withheld::CatchingUp), "the lag stays known");
+        hosts.loses = |_, _| false;
+        hosts.start(&[0, 1, 2, 3]);
+        hosts.settle();
+        assert_eq!(verdict(&hosts), (Ok(()), true));
+    }
+}
+
+#[test]
+fn a_node_that_restarts_alone_serves_its_ledger_as_out_of_touch() {
+    let mut hosts = Hosts::running(&[0, 1, 2, 3]);
+    hosts.stop(&[0, 1, 2, 3, FOLLOWER]);
+    hosts.start(&[FOLLOWER]);
+    assert_eq!(verdict(&hosts), (Ok(()), false));
+}
