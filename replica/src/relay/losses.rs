@@ -33,6 +33,8 @@ struct Source {
     last_message: LastMessage,
     /// An epoch whose *opened* must be consumed before any message of a later one.
     due: Epoch,
+    /// An earlier recovery's epoch that may have blocks, and so an *opened*. Later epochs wait, but show no loss.
+    doubted: Option<Epoch>,
     /// The lowest epoch whose *opened* was seen before this shard consumed anything of that epoch.
     opened: Option<Epoch>,
     /// The loss that its envelopes have shown.
@@ -142,12 +144,26 @@ impl Losses {
         {
             self.is_leaving = matches!(directory.stage(ledger.tip().group), Some(ShardStage::Leaving(_)));
             self.check_recovered(shard, epoch, ledger, &|it| directory.is_dropped(it));
-            if let Some(source) =
-                self.sources.get_mut(&shard).filter(|it| it.last_message == LastMessage::Unknown)
-            {
-                source.due = first_unheard_epoch(directory, shard, ledger).unwrap_or(epoch).min(epoch);
+            if self.sources.get(&shard).is_some_and(|it| it.last_message == LastMessage::Unknown) {
+                self.await_openings(shard, ledger, &spans(directory, shard));
             }
         }
+    }
+
+    /// Notes the first epoch with blocks, and the first that may have some, of which this shard has consumed nothing.
+    pub(super) fn await_openings<S: Store>(
+        &mut self,
+        shard: GroupId,
+        ledger: &Ledger<S>,
+        spans: &[(Epoch, Span)],
+    ) {
+        let Some(source) = self.sources.get_mut(&shard) else { return };
+        let first = |wanted: Span| {
+            let mut epochs = spans.iter().filter(|(_, span)| *span == wanted).map(|(epoch, _)| *epoch);
+            epochs.find(|epoch| *epoch > ledger.fence(shard) && !ledger.is_repaired(shard, *epoch))
+        };
+        source.due = first(Span::Blocks).map_or(source.epoch, |epoch| epoch.min(source.epoch));
+        source.doubted = first(Span::InDoubt);
     }
 
     pub(super) fn check_recovered<S: Store>(
@@ -163,6 +179,7 @@ impl Losses {
             consumed: 0,
             last_message: LastMessage::Kept,
             due: epoch,
+            doubted: None,
             opened: None,
             loss: None,
         };
@@ -185,7 +202,10 @@ impl Losses {
         };
         source.loss.take_if(|it| is_refuted(it.evidence));
         let Some(evidence) = evidence(envelope, source.due, ledger).filter(|it| !is_refuted(*it)) else {
-            return epoch >= source.epoch && source.is_on_hold();
+            let skips_doubted =
+                source.doubted.is_some_and(|it| ledger.fence(envelope.source()) < it && it < epoch);
+            return (epoch >= source.epoch && source.is_on_hold())
+                || (is_unknown && !self.is_leaving && skips_doubted);
         };
 
         let loss = source.loss.get_or_insert(Loss { epoch, height: ledger.tip().height, evidence });
@@ -238,14 +258,24 @@ pub(super) fn latest_recovery(directory: &Directory, shard: GroupId) -> Option<E
     directory.recoveries(shard, Epoch(0)).last().map(|it| it.certificate.recovery.epoch)
 }
 
-/// A shard's first ended epoch that is known to have blocks, and of which this one has consumed nothing.
-fn first_unheard_epoch<S: Store>(directory: &Directory, shard: GroupId, ledger: &Ledger<S>) -> Option<Epoch> {
+/// Whether a shard's chain has blocks of an epoch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Span {
+    Blocks,
+    /// A later recovery follows a higher block, which may be of this epoch or of the one before.
+    InDoubt,
+}
+
+/// A shard's ended epochs after its first, without those that have no blocks.
+fn spans(directory: &Directory, shard: GroupId) -> Vec<(Epoch, Span)> {
     let end = |record: &EpochRecord| directory.epoch_end(record, |_| None).map(|(height, _)| height);
-    let mut pairs = directory.epochs(shard).zip(directory.epochs(shard).skip(1));
-    pairs.find_map(|(previous, record)| {
-        let is_unheard = record.epoch > ledger.fence(shard) && !ledger.is_repaired(shard, record.epoch);
-        (is_unheard && end(previous)? < end(record)?).then_some(record.epoch)
-    })
+    let bases = |after: Epoch| directory.recoveries(shard, after).map(|it| it.certificate.recovery.height);
+    let span = |(previous, record): (&EpochRecord, &EpochRecord)| match end(previous).zip(end(record)) {
+        Some((start, end)) => (start < end).then_some((record.epoch, Span::Blocks)),
+        None => (bases(previous.epoch).next()? < bases(record.epoch).min()?)
+            .then_some((record.epoch, Span::InDoubt)),
+    };
+    directory.epochs(shard).zip(directory.epochs(shard).skip(1)).filter_map(span).collect()
 }
 
 /// Whether a repair covers the dropped blocks of an epoch. One within that epoch preceded their loss.

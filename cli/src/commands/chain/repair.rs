@@ -176,6 +176,17 @@ fn report_intact(nodes: &[Node], context: &Context) -> Result<(), CliError> {
     {
         host(nodes, entry.group)?;
     }
+    for entry in nodes.iter().flat_map(|node| &node.view.groups) {
+        if let Some(other) =
+            entry.hosted.as_ref().filter(|it| it.is_current).and_then(|it| it.unverified_channels.first())
+        {
+            let Pair(one, other) = Pair::of(entry.group, *other);
+            return Err(CliError::failed(format!(
+                "cannot tell yet whether the channels between shards {one} and {other} are broken. If this lasts, repair \
+                 them with --shards {one},{other}, which loses nothing if they are intact"
+            )));
+        }
+    }
     let result = serde_json::json!({ "status": Status::Unchanged, "inDoubt": [], "remaining": [] });
     context.output.result(&result, || lines(["Nothing to do: no node reports a broken channel."]));
     Ok(())

@@ -1,4 +1,5 @@
 use super::*;
+use crate::relay::losses::Span;
 use crate::relay::outbox::Outbox;
 use witan_ledger::MemoryStore;
 use witan_ledger::two_phase::Message;
@@ -336,6 +337,17 @@ fn the_opening_of_a_later_epoch_does_not_vouch_for_a_pruned_channel() {
     let mut shard = Shard::pruned(Epoch(2));
     shard.receive(in_epoch(Epoch(3), 1, true));
     assert_eq!((shard.reports_loss(), shard.proposed()), (true, vec![]));
+}
+
+#[test]
+fn a_second_recovery_does_not_hide_the_missing_opening_of_the_first() {
+    for (span, is_certain) in [(Span::Blocks, true), (Span::InDoubt, false)] {
+        let mut shard = Shard::pruned(Epoch(3));
+        shard.inbox.losses.await_openings(GroupId(2), &shard.ledger, &[(Epoch(2), span)]);
+        shard.receive(in_epoch(Epoch(3), 1, true));
+        assert_eq!((shard.reports_loss(), shard.is_unverified()), (is_certain, !is_certain));
+        assert_eq!(shard.proposed(), []);
+    }
 }
 
 #[test]
