@@ -3,5 +3,6 @@
 mod admission;
 mod configuration;
 pub(crate) mod epochs;
+mod joining;
 mod signers;
 mod signing_records;

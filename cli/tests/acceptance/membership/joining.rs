@@ -1,0 +1,68 @@
+//! Reads at a node that becomes a member of a shard over a slow link.
+
+use crate::harness::network::{Testnet, runtime, text_of};
+use crate::harness::slots::Slot;
+use crate::harness::wait::{require, until};
+use crate::membership::epochs::{govern, json};
+use std::cell::Cell;
+use witan_rpc::RpcError;
+use witan_rpc::parameter::At;
+
+#[test]
+fn a_joining_node_reports_no_existing_key_as_absent() {
+    runtime().block_on(join(false));
+}
+
+#[test]
+fn a_rejoining_node_serves_no_value_from_its_old_ledger() {
+    runtime().block_on(join(true));
+}
+
+async fn key_in_first_shard(testnet: &Testnet) -> String {
+    for key in (0..60).map(|number| format!("{{t{number}}}")) {
+        if json(testnet, &format!("shard for-key {key}")).await["group"] == 1 {
+            return key;
+        }
+    }
+    panic!("shard 1 has none of the keys")
+}
+
+async fn join(was_member: bool) {
+    let slot = Slot::take();
+    let layout = if was_member { "1=n0+n1+n2+n3,2=n3" } else { "1=n0+n1+n2,2=n3" };
+    let options = ["-n", "4", "-s", "2", "--group-nodes", layout, "--protocol", "latest"];
+    let (mut testnet, _) = Testnet::up(&slot, &options).await;
+    let key = key_in_first_shard(&testnet).await;
+    if was_member {
+        json(&testnet, &format!("tx put {key} old --wait sealed")).await;
+        testnet.reads("n3", &key, "old").await;
+        govern(&testnet, "chain set-members --group 1 n0,n1,n2 --force").await;
+        json(&testnet, "testnet stop n3").await;
+        json(&testnet, "testnet start n3").await;
+    }
+    for _ in 0..12 {
+        testnet.put("n0", &format!("{key}/filler"), &"x".repeat(60_000)).await;
+    }
+    json(&testnet, &format!("tx put {key} new --wait sealed")).await;
+    testnet.reads("n3", &key, "new").await;
+    json(&testnet, "testnet fault link --from n0,n1,n2 --to n3 --bandwidth 200").await;
+
+    let (client, has_joined) = (testnet.client("n3"), Cell::new(false));
+    let change = async {
+        govern(&testnet, "chain set-members --group 1 n0,n1,n2,n3").await;
+        has_joined.set(true);
+    };
+    let reads = until("n3 has joined and is ready", async || {
+        for prove in [false, true] {
+            match client.state(key.as_bytes(), At::Latest, prove).await {
+                Ok(read) => assert_eq!(text_of(read.value).as_deref(), Some("new"), "at {:?}", read.at),
+                Err(error) => assert!(error.rpc().is_none_or(RpcError::retryable), "{error}"),
+            }
+        }
+        let status = client.status().await?;
+        require(has_joined.get() && status.ready, &status)
+    });
+    tokio::join!(change, reads);
+    testnet.reads("n3", &key, "new").await;
+    testnet.network.down().await.unwrap();
+}
