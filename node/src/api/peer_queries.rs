@@ -157,6 +157,7 @@ impl NodeBackend {
     /// Returns a transaction's status, or `None` under overload or if this node cannot tell. The read is expensive
     /// because a proof needs all receipts of the block.
     async fn tx_status(&self, group: GroupId, id: TxId) -> Option<TxStatus> {
+        let (stores, before) = (&self.ledgers.stores, self.ledgers.stores.verdicts());
         let is_current = self.ledgers.require_current(group).is_ok();
         let traced = || Ok(self.traced_in(group, &id));
         if let Some(standing) = self.ledgers.expensive.run(traced).await.ok()? {
@@ -171,7 +172,7 @@ impl NodeBackend {
             None if self.ledgers.shared.dropped(&id).is_some_and(|it| self.tracker.never_ran(it)) => {
                 TxStatus::Expired
             }
-            None if is_current => TxStatus::Unknown,
+            None if is_current && stores.require_open_since(&before, group).is_ok() => TxStatus::Unknown,
             None => return None,
         })
     }

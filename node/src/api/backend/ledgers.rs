@@ -10,7 +10,7 @@ pub(super) use recoveries::lineage;
 pub(super) use retries::with_retries;
 pub(crate) use stores::Stores;
 
-use super::errors::{installing, needs_protocol, not_started};
+use super::errors::{catching_up, installing, needs_protocol, not_started};
 use super::expensive::ExpensiveReads;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
@@ -129,10 +129,15 @@ impl Ledgers {
 
     /// Resolves `at` for a read of state. The tip of a shard that is catching up is refused.
     pub(crate) fn point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
-        match at {
-            At::Height(_) => self.stored_point(group, at),
-            At::Latest | At::Sealed => self.read_current(group, |_| self.stored_point(group, at)),
+        if matches!(at, At::Height(_)) {
+            return self.stored_point(group, at);
         }
+        let point = self.read_current(group, |_| self.stored_point(group, at))?;
+        // No read may be older than one that was forwarded. A retired shard gets no further blocks.
+        if point.height < self.remote.read_floor(group) && !self.directory().is_retired(group) {
+            return Err(catching_up());
+        }
+        Ok(point)
     }
 
     /// Resolves `at` among this node's blocks, however far behind they are.

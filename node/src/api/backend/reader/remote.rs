@@ -26,16 +26,17 @@ impl Reader {
     pub(crate) fn forwards(&self, group: GroupId, at: At) -> bool {
         if self.ledgers.remote.has(group) {
             return true;
-        } else if group == GroupId::ROOT || matches!(at, At::Height(_)) {
+        } else if group == GroupId::ROOT {
             return false;
         }
-        match self.ledgers.stores.verdicts().may_serve_latest(group) {
-            Err(why) => why != Withheld::Abandoned,
-            Ok(()) => {
-                // No read may go back behind one that was forwarded.
-                let floor = self.ledgers.remote.read_floor(group);
-                floor > 0 && self.own_height(group, at) < floor
-            }
+        let floor = self.ledgers.remote.read_floor(group);
+        match (self.ledgers.stores.verdicts().may_serve_latest(group), at) {
+            (Err(Withheld::Abandoned), _) => false,
+            // A client may read again at the height of a forwarded answer.
+            (_, At::Height(height)) => height <= floor && self.own_height(group, At::Latest) < height,
+            (Err(_), _) => true,
+            // No read may be older than one that was forwarded.
+            (Ok(()), _) => floor > 0 && self.own_height(group, at) < floor,
         }
     }
 
