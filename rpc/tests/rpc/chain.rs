@@ -32,6 +32,7 @@ pub struct FakeChain {
     /// Whether a recovery happens while the next consistent scan waits for its cut.
     pub recovers_in_scan: AtomicBool,
     pub fetches_state: AtomicBool,
+    pub catches_up: AtomicBool,
     /// The shards that the node knows but does not host.
     pub other_shards: Mutex<Vec<ShardHistory>>,
 }
@@ -47,6 +48,7 @@ impl Default for FakeChain {
             pays_all: AtomicBool::new(false),
             recovers_in_scan: AtomicBool::new(false),
             fetches_state: AtomicBool::new(false),
+            catches_up: AtomicBool::new(false),
             lineage: Mutex::default(),
             other_shards: Mutex::default(),
         }
@@ -109,6 +111,10 @@ impl Followed for FakeNode {
             departures: Vec::new(),
         });
         hosted.chain(self.chain.other_shards.lock().unwrap().clone()).collect()
+    }
+
+    fn catching_up(&self) -> Vec<GroupId> {
+        self.chain.catches_up.load(Ordering::Relaxed).then_some(GroupId(1)).into_iter().collect()
     }
 
     fn will_skip_blocks(&self, _group: GroupId) -> bool {

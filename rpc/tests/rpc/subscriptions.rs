@@ -488,6 +488,22 @@ async fn no_subscription_starts_at_a_block_that_state_sync_will_skip() {
 }
 
 #[tokio::test]
+async fn a_node_that_catches_up_starts_no_subscription_at_its_tip_and_keeps_waiting_for_a_transaction() {
+    let network = devnet().await;
+    let (client, subscriber) =
+        (connect(&network).await, Subscriber::connect(network.client.url()).await.unwrap());
+    network.node.chain.catches_up.store(true, Ordering::Relaxed);
+    let mut news =
+        subscribe(&client, "tx_subscribe", json!({"txId": put("k", b"", 1).id().to_string()})).await;
+    let error = subscriber.state(b"key/", None).await.unwrap_err();
+    assert_eq!(error.rpc().unwrap().reason(), "SYNCING");
+    subscriber.state(b"key/", Some(Since::Positions(before(TIP)))).await.unwrap();
+    network.node.chain.catches_up.store(false, Ordering::Relaxed);
+    assert_eq!(next(&mut news).await["status"], "unknown");
+    subscriber.state(b"key/", None).await.unwrap();
+}
+
+#[tokio::test]
 async fn progress_passes_only_sealed_blocks_and_so_survives_a_recovery() {
     let network = devnet().await;
     let (client, chain) = (connect(&network).await, &network.node.chain);

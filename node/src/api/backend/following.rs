@@ -209,6 +209,11 @@ impl Followed for NodeBackend {
             .is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
     }
 
+    fn catching_up(&self) -> Vec<GroupId> {
+        let stores = &self.ledgers.stores;
+        stores.hosted().into_iter().filter(|group| stores.is_catching_up(*group)).collect()
+    }
+
     fn will_skip_blocks(&self, group: GroupId) -> bool {
         let shared = &self.ledgers.shared;
         let is_blocked = shared.sync_progress(group).is_some_and(|it| it.phase == SyncPhase::Blocked);

@@ -144,6 +144,11 @@ pub trait Followed: Send + Sync + 'static {
         true
     }
 
+    /// The hosted shards whose tips are not their current state, because this node has yet to catch up.
+    fn catching_up(&self) -> Vec<GroupId> {
+        Vec::new()
+    }
+
     /// Whether state sync is about to replace the group's ledger, and so to skip the blocks after its tip.
     fn will_skip_blocks(&self, _group: GroupId) -> bool {
         false

@@ -64,6 +64,21 @@ impl Open for SubscribeEvents {
     }
 }
 
+/// A subscription without a position starts at the tip. In a shard that is catching up, old changes would pass for new.
+async fn await_current_tips(service: &Service, group: Option<GroupId>) -> Result<(), RpcError> {
+    let deadline = Instant::now() + CATCH_UP_TIME;
+    let lagging =
+        || service.backend.catching_up().into_iter().find(|it| group.is_none_or(|group| group == *it));
+    while let Some(shard) = lagging() {
+        if Instant::now() >= deadline {
+            let detail = format!("the node is catching up with shard {shard}");
+            return Err(RpcError::NotReady { reason: NotReady::Syncing, detail });
+        }
+        sleep(CATCH_UP_POLL).await;
+    }
+    Ok(())
+}
+
 impl Chains {
     /// Finds its position in each chain, and whether the first blocks can be read there.
     pub(super) async fn open(
@@ -74,6 +89,9 @@ impl Chains {
         reports_progress: bool,
     ) -> Result<Job, RpcError> {
         let (backend, subject) = (&service.backend, reading.subject());
+        if since.is_none() && subject != Subject::Blocks {
+            await_current_tips(service, group).await?;
+        }
         // Subscribed before looking, so that no block comes unseen in between.
         let committed = backend.committed();
         let given = listed(group, since.as_ref())?;

@@ -64,7 +64,7 @@ impl Waiting {
     pub(super) async fn run(&mut self, outlet: &mut Outlet) -> Result<(), End> {
         let pace = self.service.config.following.look;
         let mut asked = Instant::now();
-        let mut newest = self.ask().await?;
+        let mut newest = self.ask(outlet).await?;
         loop {
             outlet.grant()?.require_status(&newest).map_err(End::Failed)?;
             let news = TransactionNews::Status(newest.clone());
@@ -79,7 +79,7 @@ impl Waiting {
             newest = loop {
                 let now = if self.wait(&told, asked + pace, outlet).await? {
                     asked = Instant::now();
-                    Some(self.ask().await?)
+                    Some(self.ask(outlet).await?)
                 } else {
                     self.look().await?
                 };
@@ -112,9 +112,21 @@ impl Waiting {
     }
 
     /// Looks everywhere: in blocks, in mempools, and at members of groups elsewhere. Costs more than blocks alone.
-    async fn ask(&mut self) -> Result<TxStatusView, End> {
-        self.blocks.mark_seen();
-        self.service.backend.transaction(self.id).await.map_err(End::Failed)
+    async fn ask(&mut self, outlet: &Outlet) -> Result<TxStatusView, End> {
+        let is_catching_up = || !self.service.backend.catching_up().is_empty();
+        loop {
+            self.blocks.mark_seen();
+            let was_catching_up = is_catching_up();
+            match self.service.backend.transaction(self.id).await {
+                // The transaction may be in a block that is still to arrive.
+                Err(RpcError::NotReady { .. }) if was_catching_up || is_catching_up() => {}
+                status => return status.map_err(End::Failed),
+            }
+            tokio::select! {
+                () = outlet.gone() => return Err(End::Gone),
+                () = tokio::time::sleep(LOOK_EVERY) => {}
+            }
+        }
     }
 }
 

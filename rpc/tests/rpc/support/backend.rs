@@ -225,6 +225,9 @@ impl Backend for FakeNode {
         if let Some(status) = self.chain.statuses.lock().unwrap().get(&id) {
             return Ok(status.clone());
         }
+        if self.chain.catches_up.load(std::sync::atomic::Ordering::Relaxed) {
+            return Err(RpcError::NotReady { reason: witan_rpc::NotReady::Syncing, detail: String::new() });
+        }
         let known = self.submitted.lock().unwrap().iter().any(|tx| tx.id() == id);
         let status = if known { TransactionState::Accepted } else { TransactionState::Unknown };
         Ok(TxStatusView::outside_blocks(id, status))
