@@ -47,8 +47,8 @@ export type AccountView = {
 };
 
 /**
- * A change to the validators, engines or permissions. A `place` is a validator's index among all validators, which is
- * never reused.
+ * A change to the validators, engines or permissions. A `place` is a validator's index in the network-wide list of
+ * validators. The place of a removed validator is never reused.
  */
 export type Action = {
   /** The new version. */
@@ -111,7 +111,7 @@ export type Action = {
   node: NodeId;
   type: "allowFollower";
 } | {
-  /** The group's latest epoch. The request is void in any other. */
+  /** The group's latest epoch. The request has no effect in any other epoch. */
   epoch: Epoch;
   /** The group. */
   group: GroupId;
@@ -149,7 +149,7 @@ export type Action = {
   maxSlots: number;
   type: "setRebalancer";
 } | {
-  /** The version of the slot map for which it was planned. The request is void under any other. */
+  /** The version of the slot map on which the plan is based. The request has no effect under any other version. */
   mapVersion: number;
   /** The slots and their new owners, in ascending order without overlap. */
   ranges: SlotAssignment[];
@@ -164,7 +164,7 @@ export type Action = {
   /** The committee indices of the suspected members. */
   suspects: ValidatorIndex[];
   type: "suspect";
-  /** The reporter's view. The report is void in any other. */
+  /** The reporter's view number. The report has no effect in any other view. */
   view: number;
 } | {
   /** The account. */
@@ -179,7 +179,10 @@ export type Action = {
   prefix: Hex;
   type: "openPrefix";
 } | {
-  /** The seconds since 2020 at the recovery. It is the floor for the top 32 bits of the group's later versions. */
+  /**
+   * The generation number: the time of the recovery, in seconds since the start of 2020 (UTC). The top 32 bits of every
+   * key version that the group assigns afterwards are at least this number, so new versions exceed any that were lost.
+   */
   generation: number;
   /** The group's new base block and members. */
   recovery: Recovery;
@@ -198,8 +201,8 @@ export type Action = {
   type: "setOpenBudget";
 } | {
   /**
-   * The prepared transactions to apply instead of releasing them. A list of 256 may be incomplete, so the action then
-   * does nothing else.
+   * The prepared transactions to commit instead of aborting. A list of the maximum length, 256, may be incomplete. In
+   * that case the action only commits the listed transactions, and another repair must reconnect the shards.
    */
   commits: TxId[];
   /** The shard with the lower number. */
@@ -876,7 +879,8 @@ export type Genesis = {
   /** A display name. Like every other field, it affects the chain id. */
   name: string;
   /**
-   * The accounts that may change the configuration, and their approval threshold. Without operators it is immutable.
+   * The accounts that may change the configuration, and their approval threshold. Without operators, the configuration
+   * is immutable.
    */
   operators?: Operators;
   /** The consensus parameters. */
@@ -910,7 +914,7 @@ export type GenesisGroup = {
   members?: number[] | null;
 };
 
-/** A validator. Its position in this list determines its order in every committee that it belongs to. */
+/** A validator. Every committee orders its members by their positions in the network's list of validators. */
 export type GenesisValidator = {
   /** Its key for signing votes and seals. */
   key: PublicKey;
@@ -1318,8 +1322,9 @@ export type LockedKeyView = {
 };
 
 /**
- * Identifies one unbroken consensus log of a validator in a group. A node draws a new ID when it loses its log, and
- * votes only in epochs that list the ID that it holds.
+ * Identifies one incarnation of a validator's consensus log in a group. An epoch lists a log ID for each member, and a
+ * member votes only if its own ID matches. A node that loses its log generates a new ID, so it cannot contradict votes
+ * that it has forgotten.
  */
 export type LogId = Hash;
 
@@ -1524,10 +1529,14 @@ export type Parameters = {
   /** The minimum interval between blocks, in milliseconds. */
   blockTimeMs: number;
   /**
-   * The interval at which an idle group produces an empty block, in milliseconds, aligned to multiples of this value.
+   * The interval at which an idle group produces an empty block, in milliseconds. These blocks are due at multiples of
+   * the interval.
    */
   idleIntervalMs: number;
-  /** The maximum total size of a block's transactions, in bytes. Those in named batches count half. */
+  /**
+   * The maximum total size of a block's transactions, in bytes. Transactions in a batch that the block references by
+   * digest count at half their size.
+   */
   maxBlockBytes: number;
   /** The maximum lead of a block's time over a voter's clock, in milliseconds. */
   maxDriftMs: number;
@@ -1700,7 +1709,7 @@ export type RebalancerView = {
   nextAtMs: number;
 };
 
-/** A new epoch that operators impose on a group, in place of the one that its own quorum would have ended. */
+/** A new epoch that operators impose on a group that has lost its quorum and so cannot end its current epoch. */
 export type Recovery = {
   /** The ID of that block. */
   blockId: BlockId;
