@@ -75,7 +75,12 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         if !args.apply.is_empty() {
             return Err(CliError::failed("no channel is broken, so --apply needs --shards"));
         }
-        return report_intact(&earlier, context);
+        if unverified_pair(&earlier).is_none() {
+            return report_intact(&earlier, context);
+        }
+        // An intact channel is unverified for a moment after a recovery.
+        tokio::time::sleep(LAG_TIME).await;
+        return report_intact(&survey(&nodes, context).await?, context);
     };
     let side = |shard: GroupId| host(&earlier, shard).map(|node| Side { shard, node, all: &earlier });
     let sides = [side(group)?, side(other)?];
@@ -170,22 +175,25 @@ fn has_lost_opening(nodes: &[Node], from: GroupId, to: GroupId) -> bool {
         && Counts::of(nodes, from, to).is_ok_and(|it| it.sent == it.acknowledged)
 }
 
+/// A pair whose channels a current copy does not report as intact.
+fn unverified_pair(nodes: &[Node]) -> Option<Pair> {
+    nodes.iter().flat_map(|node| &node.view.groups).find_map(|entry| {
+        let hosted = entry.hosted.as_ref().filter(|it| it.is_current)?;
+        Some(Pair::of(entry.group, *hosted.unverified_channels.first().or(hosted.broken_channels.first())?))
+    })
+}
+
 /// Reports that nothing is broken, which only the hosts of all shards can tell.
 fn report_intact(nodes: &[Node], context: &Context) -> Result<(), CliError> {
     for entry in nodes.last().iter().flat_map(|best| &best.view.groups).filter(|it| it.group != GroupId::ROOT)
     {
         host(nodes, entry.group)?;
     }
-    for entry in nodes.iter().flat_map(|node| &node.view.groups) {
-        if let Some(other) =
-            entry.hosted.as_ref().filter(|it| it.is_current).and_then(|it| it.unverified_channels.first())
-        {
-            let Pair(one, other) = Pair::of(entry.group, *other);
-            return Err(CliError::failed(format!(
-                "cannot tell yet whether the channels between shards {one} and {other} are broken. If this lasts, repair \
-                 them with --shards {one},{other}, which loses nothing if they are intact"
-            )));
-        }
+    if let Some(Pair(one, other)) = unverified_pair(nodes) {
+        return Err(CliError::failed(format!(
+            "cannot tell yet whether the channels between shards {one} and {other} are broken. If this lasts, repair them \
+             with --shards {one},{other}, which loses nothing if they are intact"
+        )));
     }
     let result = serde_json::json!({ "status": Status::Unchanged, "inDoubt": [], "remaining": [] });
     context.output.result(&result, || lines(["Nothing to do: no node reports a broken channel."]));
