@@ -33,6 +33,7 @@ const REPLICA_LAYERS: &[&str] = &[
     "faults",
     "retry",
     "branch",
+    "eligibility",
     "message",
     "triage",
     "membership",

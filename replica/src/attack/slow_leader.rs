@@ -36,7 +36,7 @@ pub fn open_slow_leader<S: Store + Send + 'static>(
         Some(EngineKind::HotStuff) => open_with::<HotStuff, S>(open, now),
         Some(EngineKind::Pbft) => open_with::<Pbft, S>(open, now),
         Some(EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup) | None => {
-            crate::open_group(open, now)
+            crate::replica::open_group(open, now)
         }
     }
 }

@@ -495,12 +495,12 @@ async fn a_node_that_catches_up_starts_no_subscription_at_its_tip_and_keeps_wait
     network.node.chain.catches_up.store(true, Ordering::Relaxed);
     let mut news =
         subscribe(&client, "tx_subscribe", json!({"txId": put("k", b"", 1).id().to_string()})).await;
-    let error = subscriber.state(b"key/", None).await.unwrap_err();
-    assert_eq!(error.rpc().unwrap().reason(), "SYNCING");
+    let error = refused(&client, "state_subscribe", json!({"prefix": "0x6b"})).await;
+    assert_eq!(error.data["reason"], "SYNCING");
     subscriber.state(b"key/", Some(Since::Positions(before(TIP)))).await.unwrap();
     network.node.chain.catches_up.store(false, Ordering::Relaxed);
     assert_eq!(next(&mut news).await["status"], "unknown");
-    subscriber.state(b"key/", None).await.unwrap();
+    subscribe(&client, "state_subscribe", json!({"prefix": "0x6b"})).await;
 }
 
 #[tokio::test]

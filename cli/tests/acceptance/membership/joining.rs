@@ -6,7 +6,8 @@ use crate::harness::wait::{require, until};
 use crate::membership::epochs::{govern, json};
 use std::cell::Cell;
 use witan_rpc::RpcError;
-use witan_rpc::parameter::At;
+use witan_rpc::parameter::{At, TransactionDetail};
+use witan_types::GroupId;
 
 #[test]
 fn a_joining_node_reports_no_existing_key_as_absent() {
@@ -43,7 +44,8 @@ async fn join(was_member: bool) {
     for _ in 0..12 {
         testnet.put("n0", &format!("{key}/filler"), &"x".repeat(60_000)).await;
     }
-    json(&testnet, &format!("tx put {key} new --wait sealed")).await;
+    let written =
+        json(&testnet, &format!("tx put {key} new --wait sealed")).await["height"].as_u64().unwrap();
     testnet.reads("n3", &key, "new").await;
     json(&testnet, "testnet fault link --from n0,n1,n2 --to n3 --bandwidth 200").await;
 
@@ -58,6 +60,9 @@ async fn join(was_member: bool) {
                 Ok(read) => assert_eq!(text_of(read.value).as_deref(), Some("new"), "at {:?}", read.at),
                 Err(error) => assert!(error.rpc().is_none_or(RpcError::retryable), "{error}"),
             }
+        }
+        if let Ok(block) = client.block(GroupId(1), At::Latest, TransactionDetail::None).await {
+            assert!(block.height >= written, "a new subscription would start after block {}", block.height);
         }
         let status = client.status().await?;
         require(has_joined.get() && status.ready, &status)

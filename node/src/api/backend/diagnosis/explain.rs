@@ -107,7 +107,8 @@ fn summary(situation: &Situation, found: &[Found]) -> String {
     }
     let keys: Vec<&GroupSituation> = situation.groups.iter().filter(|group| group.group.0 != 0).collect();
     let told = if keys.is_empty() { situation.groups.iter().collect() } else { keys };
-    let states: Vec<String> = told.iter().take(MAX_GROUPS_LISTED).map(|group| state_of(group)).collect();
+    let states: Vec<String> =
+        told.iter().take(MAX_GROUPS_LISTED).map(|group| state_of(situation, group)).collect();
     if !states.is_empty() {
         let states = states.join("; ");
         let more = told.len().saturating_sub(MAX_GROUPS_LISTED);
@@ -120,9 +121,10 @@ fn summary(situation: &Situation, found: &[Found]) -> String {
 }
 
 /// Describes a group's height, leader, reachable members and next timeout.
-fn state_of(group: &GroupSituation) -> String {
+fn state_of(situation: &Situation, group: &GroupSituation) -> String {
     let doing = match () {
         () if !group.is_progressing() => "stopped",
+        () if situation.catching_up.contains(&group.group) => "catching up",
         () if group.has_work || group.still < IDLE_AFTER => "committing",
         () => "idle",
     };

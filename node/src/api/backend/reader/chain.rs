@@ -20,7 +20,8 @@ impl Reader {
         txs: TransactionDetail,
     ) -> Result<BlockView, RpcError> {
         self.ledgers.read(group, |store| {
-            let height = self.ledgers.stored_point(group, at)?.height;
+            // Clients start a subscription without a position after the latest block.
+            let height = self.ledgers.point(group, at)?.height;
             let block = store.block(height).ok_or_else(|| {
                 self.ledgers.pruned_or(group, height, RpcError::not_found(format!("block {height}")))
             })?;
