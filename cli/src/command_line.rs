@@ -109,7 +109,7 @@ pub(crate) fn wants_json(words: &[OsString], error: &clap::Error) -> bool {
     error.use_stderr() && words.iter().take_while(|word| *word != "--").any(|word| word == "--json")
 }
 
-/// What is wrong with a command line, without the heading that the text form has.
+/// The usage error of a command line, without the heading that the text form has.
 pub(crate) fn misuse(error: &clap::Error) -> CliError {
     let text = error.render().to_string();
     CliError::Usage(text.strip_prefix("error: ").unwrap_or(&text).trim_end().to_owned())

@@ -1,4 +1,4 @@
-//! What several commands share. Nothing here uses a command.
+//! Code that several commands share. Nothing here uses a command.
 
 pub(crate) mod arguments;
 pub(crate) mod bad_lines;

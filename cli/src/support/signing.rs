@@ -1,4 +1,4 @@
-//! Who signs: a development account by its index, or a key file.
+//! The signing key: a development account by its index, or a key file.
 
 use crate::context::Context;
 use crate::error::CliError;
