@@ -47,7 +47,7 @@ fn key(number: usize) -> Key {
     Key(format!("account/{number:08}/record").into_bytes())
 }
 
-/// The entry hash written in a round.
+/// The hash that stands in for the value of every key written in this round of the benchmark.
 fn value(round: usize) -> Hash {
     sha256(&[&round.to_le_bytes()])
 }

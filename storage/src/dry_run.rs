@@ -22,7 +22,7 @@ pub fn check_log(dir: &Path, chain: ChainId) -> Result<(), StorageError> {
     let folder = dir.join("consensus");
     Instance::inspect(&folder, Role::Consensus, &log::FAMILIES, &formats::CONSENSUS)?;
     match Instance::open_read_only(&folder, Role::Consensus, &log::FAMILIES, chain) {
-        // Startup would truncate the torn record.
+        // A partly written last record in the write-ahead log is not an error, because startup truncates it.
         Err(StorageError::Corrupt { .. }) if torn::has_torn_end(&folder)? => Ok(()),
         opened => opened.map(drop),
     }
@@ -36,7 +36,8 @@ pub fn check_original(dir: &Path) -> Result<(), StorageError> {
     original::refuse_copy(&dir.join("consensus"))
 }
 
-/// Returns whether the next start will complete an interrupted restore. Until then the ledger cannot be checked.
+/// Returns whether a restore of the ledger was interrupted while it replaced the database's files. If so, the ledger
+/// cannot be checked until the node's next start completes the restore.
 pub fn is_restoring(dir: &Path) -> bool {
     switch::is_switching(&dir.join(database::FOLDER))
 }

@@ -4,7 +4,7 @@ use crate::database::LedgerDb;
 use crate::families::FAMILIES;
 use crate::instance::merges;
 
-/// The load of the ledger's database. Reading it does no I/O.
+/// RocksDB's disk, memory and compaction statistics for the ledger database. Collecting them does no I/O.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct EngineStats {

@@ -71,14 +71,15 @@ pub enum StorageError {
         /// The oldest format this version reads or migrates.
         known: u32,
     },
-    /// The caller passed an invalid height, such as a block that does not follow the tip. Nothing of the rejected item
-    /// was written, but earlier blocks of the same call may have been.
+    /// The caller passed an invalid height, for example by writing blocks out of order. The rejected write changed
+    /// nothing, but earlier blocks of the same call may have been written.
     #[error("group {group} expects height {expected} next, got {got}; this is a bug, please report it")]
     OutOfOrder {
         /// The group.
         group: GroupId,
-        /// When writing a block, the height after the tip. When writing a seal (a quorum-signed execution result), the
-        /// highest valid height. When rewinding the ledger, the lowest valid height.
+        /// The height that would have been accepted. For a block, this is the next height of the ledger. For a seal (a
+        /// quorum-signed execution result), it is the highest valid height. For a rollback, it is the lowest valid
+        /// height.
         expected: Height,
         /// The height given.
         got: Height,
@@ -98,7 +99,8 @@ pub enum StorageError {
 const FULL: [&str; 4] = ["No space left on device", "Disk quota exceeded", "NoSpace", "Space limit reached"];
 
 impl StorageError {
-    /// Converts an error of the instance in `dir`. It matches on the message, because RocksDB errors carry only text.
+    /// Converts a RocksDB error from the database in `dir`. RocksDB errors carry only text, so the error is classified
+    /// by its message.
     pub(crate) fn from_rocksdb(error: &rocksdb::Error, dir: &Path, next_step: &'static str) -> StorageError {
         let (kind, reason) = (error.kind(), error.as_ref().to_owned());
         if FULL.iter().any(|sign| reason.contains(sign)) {

@@ -11,7 +11,8 @@ use witan_types::{Epoch, GroupId, PublicKey, Signature, ValidatorIndex, Wire};
 /// The column family of evidence, keyed by group, epoch, validator and kind of conflict.
 pub(crate) const EVIDENCE: &str = "evidence";
 
-/// The maximum number of evidence records per validator, group and epoch. Only the first of each kind is kept.
+/// The maximum number of evidence records against one validator in one epoch of a group. Within this limit, only the
+/// first record of each kind of conflict is kept.
 pub const MAX_EVIDENCE_OF_ONE: usize = 8;
 /// The maximum total number of evidence records. Later evidence is only counted and logged.
 pub const MAX_EVIDENCE: usize = 1_024;
@@ -23,10 +24,10 @@ pub const MAX_EVIDENCE_MESSAGE_BYTES: usize = 64 * 1024;
 /// A message with a validator's signature.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SignedMessage {
-    /// The whole signed bytes, domain included.
+    /// The exact bytes that were signed, including the domain separation prefix.
     #[borsh(deserialize_with = "bounded_bytes::<MAX_EVIDENCE_MESSAGE_BYTES, _>")]
     pub message: Vec<u8>,
-    /// The signature, by ed25519 under ZIP-215.
+    /// The Ed25519 signature of `message`, to be verified by the ZIP-215 rules.
     pub signature: Signature,
 }
 
@@ -106,7 +107,8 @@ impl StoredEvidence {
     }
 }
 
-/// Adds evidence to a batch. Skips records that are oversized, have a known key, or would exceed a count limit.
+/// Adds evidence records to `batch`. Skips a record if it is too large, if a record with the same database key already
+/// exists, or if it would exceed `MAX_EVIDENCE` or `MAX_EVIDENCE_OF_ONE`.
 pub(crate) fn put(
     instance: &Instance,
     batch: &mut WriteBatch,

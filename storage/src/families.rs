@@ -5,7 +5,8 @@
 pub(crate) enum Shape {
     /// Written and read in order, and deleted soon.
     Log,
-    /// Point lookups for every block. Grows with the current state, not with the chain.
+    /// Read by point lookups whenever a block executes. The size depends on the current state, not on the chain's
+    /// length.
     State,
     /// Point lookups. Grows with the chain.
     Lookup,
@@ -34,22 +35,31 @@ pub(crate) const FAMILIES: [Family; 11] = [
     (HEADERS, Shape::Small),
 ];
 
-/// The current state: each key's newest entry, or a reference to that entry in [`CHANGES`]. Also holds undo records,
-/// which revert recent blocks' changes to reserved keys (the keys of the ledger's internal records).
+/// The current state: maps each key to its newest entry, or to the location of that entry in [`CHANGES`].
+///
+/// This family also holds the undo records of recent blocks. An undo record has the previous values of the ledger's
+/// internal keys that its block changed.
 pub(crate) const STATE: &str = "state";
-/// Each block's changes, keyed by height. An item is a key with its new entry, its deletion or a list delta. Reserved
-/// keys are omitted, because their history is never queried.
+/// Each block's state changes, keyed by height. A change names a key, and holds the key's new entry, a deletion, or the
+/// items appended to the key's list. Changes to the ledger's internal keys are omitted, because the history of those
+/// keys is never queried.
 pub(crate) const CHANGES: &str = "changes";
-/// The history index: maps a key and a height (inverted, to sort newest first) to an item in [`CHANGES`]. Pruning keeps
-/// only a key's newest version from the pruned blocks, unless that is a deletion, and moves its entry into the index.
+/// The history index: maps (key, height) to the location of that change in [`CHANGES`]. The height's bits are inverted,
+/// so that the newest version sorts first.
+///
+/// When blocks are pruned, the last version that they wrote of each key is copied into the index itself, unless that
+/// version is a deletion. All other versions from those blocks are dropped.
 pub(crate) const HISTORY: &str = "history";
-/// Compressed blocks by height, without the values that are in [`CHANGES`]. Formats below 11 omit only large values.
+/// Compressed blocks, keyed by height. A stored block omits the values that [`CHANGES`] already holds. In ledger
+/// formats below 11, it omits such values only if they are large.
 pub(crate) const BLOCKS: &str = "blocks";
-/// Each block's receipts, keyed by height. An item is the 32-byte signer followed by the receipt.
+/// Each block's receipts, keyed by height. Each receipt is prefixed with the 32-byte account that signed its
+/// transaction.
 pub(crate) const RECEIPTS: &str = "receipts";
 /// The transaction index: maps a transaction id to the height and location of its receipt.
 pub(crate) const TRANSACTIONS: &str = "transactions";
-/// The account index: maps an account and an inverted height to the locations of the account's receipts in that block.
+/// The account index: maps (account, height) to the locations of the account's receipts in the block at that height.
+/// The height's bits are inverted, so that the newest block sorts first.
 pub(crate) const ACCOUNTS: &str = "accounts";
 /// Execution outcomes, keyed by height.
 pub(crate) const OUTCOMES: &str = "outcomes";

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use witan_types::{GroupId, Height};
 
-/// Each group's floor: its lowest unpruned height. Raise a floor here only once it is durable, because compaction
-/// irreversibly drops the index entries below it.
+/// Each group's lowest unpruned height, called its floor. Compaction irreversibly drops the index entries below the
+/// floors in this map, so a new floor must be durable on disk before it is set here.
 #[derive(Clone, Default)]
 pub(crate) struct Floors(Arc<RwLock<BTreeMap<GroupId, Height>>>);
 
@@ -32,7 +32,8 @@ impl Floors {
         height.zip(floor).is_some_and(|(height, floor)| height < *floor)
     }
 
-    /// Installs the filter if `family` is one of the two indexes.
+    /// If `family` is the transaction index or the account index, installs the compaction filter that drops the entries
+    /// of pruned blocks.
     pub(crate) fn add_filter(&self, family: &'static str, options: &mut rocksdb::Options) {
         if [TRANSACTIONS, ACCOUNTS].contains(&family) {
             let floors = self.clone();

@@ -12,7 +12,7 @@ pub(crate) const CONSENSUS: Formats =
     Formats { oldest: 1, steps: &[Step { format: UNSIGNED_LOG, passes: &[] }] };
 /// The format of a consensus log whose records may have blank signatures, because its node uses a remote signer.
 pub(crate) const UNSIGNED_LOG: u32 = 2;
-/// Formats of a signer's state.
+/// Formats of a remote signer's database.
 pub(crate) const SIGNER: Formats = Formats { oldest: 1, steps: &[] };
 /// Formats of the ledger. Formats 1 and 2 were never released.
 pub(crate) const LEDGER: Formats = Formats {
@@ -29,24 +29,32 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: REPAIR_LEDGER, passes: &[] },
     ],
 };
-/// The format of a pruned ledger, which records its lowest unpruned height and stores some values in the history index.
+/// The ledger format required once blocks are pruned. A pruned ledger records its lowest unpruned height, and its
+/// history index holds the values that are still needed from the pruned blocks.
 pub(crate) const PRUNED_LEDGER: u32 = 4;
-/// The format of a ledger that started from a snapshot, or whose receipts store read values by reference.
+/// The ledger format required once a snapshot is installed, or once a stored receipt refers to a value in the key's
+/// history instead of holding a copy of the value.
 pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
-/// The format of a ledger with blocks or records of protocol version 2.
+/// The ledger format required once a block or an internal record uses a feature of protocol version 2, such as an epoch
+/// change.
 pub(crate) const EPOCH_LEDGER: u32 = 6;
-/// The format of a ledger with blocks or records of slot moves, which transfer part of the key space between shards.
+/// The ledger format required once a block or an internal record involves a slot move, which transfers part of the key
+/// space between shards.
 pub(crate) const MOVE_LEDGER: u32 = 7;
-/// The format of a ledger with actions or records that mention Paxos, primary-backup or primary-backup views.
+/// The ledger format required once a governance action or an internal record uses a feature of protocol version 4: the
+/// Paxos engine, or the primary-backup engine and its views.
 pub(crate) const FAILOVER_LEDGER: u32 = 8;
-/// The format of a ledger with a group that runs protocol version 5, or that stores that version's write permissions.
+/// The ledger format required once a group runs protocol version 5 or stores write permissions, which version 5
+/// introduced.
 pub(crate) const LEASE_LEDGER: u32 = 9;
-/// The format of a ledger whose blocks or state store large values as references into the `changes` column family.
+/// The ledger format required once a large value is stored only in the `changes` column family. The stored block and
+/// the state then refer to that copy.
 pub(crate) const SHARED_LEDGER: u32 = 10;
-/// The format of a ledger with a group that runs protocol version 6, or with blocks that are not indexed by signer.
-/// From this format on, new blocks are stored in compact form (`ledger/compact_block.rs`).
+/// The ledger format required once a group runs protocol version 6, or once a block is stored without indexing its
+/// transactions by signer. From this format on, new blocks are stored in compact form (`ledger/compact_block.rs`).
 pub(crate) const GENERATION_LEDGER: u32 = 11;
-/// The format of a ledger with a group that runs protocol version 7, or with one of that version's actions.
+/// The ledger format required once a group runs protocol version 7, or once a block contains a governance action
+/// introduced in version 7.
 pub(crate) const REPAIR_LEDGER: u32 = 12;
 
 /// Returns the name of each database with the oldest and the newest format that this version opens.
@@ -67,8 +75,10 @@ pub(crate) struct Formats {
 pub(crate) struct Step {
     /// The format that this step produces.
     pub(crate) format: u32,
-    /// The rewrite passes, in order. Empty if old data stays valid. Opening then keeps the stored format number, so a
-    /// downgrade is possible until the first batch that uses the new format raises the number.
+    /// The passes that migrate existing data, in order. Empty if existing data is also valid in the new format.
+    ///
+    /// A step without passes does not raise the stored format number when the database is opened. The number is raised
+    /// only by the first write that needs the new format, so the node can be downgraded until then.
     pub(crate) passes: &'static [Pass],
 }
 
@@ -78,7 +88,7 @@ pub(crate) struct Pass {
     pub(crate) rewrite: Rewrite,
 }
 
-/// Adds the writes for one key and its value to the batch, which is committed exactly once.
+/// Migrates one key-value pair by adding the necessary writes to the batch. The batch is committed exactly once.
 ///
 /// Reads of the instance do not see the pending batch. If a rewrite adds a key ahead of the cursor in the family being
 /// scanned, the scan may visit that key too.
@@ -90,7 +100,8 @@ impl Formats {
         self.steps.last().map_or(self.oldest, |step| step.format)
     }
 
-    /// The oldest format that this version uses without rewriting. New instances start in it.
+    /// The oldest format that this release can use without migrating the data. New databases are created in this
+    /// format.
     pub(crate) fn required(&self) -> u32 {
         self.steps.iter().rfind(|step| !step.passes.is_empty()).map_or(self.oldest, |step| step.format)
     }

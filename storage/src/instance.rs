@@ -34,8 +34,9 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Fails if this version can neither read nor migrate the instance in `dir`. This check is read-only, whereas
-    /// [`Instance::open`] flushes the write-ahead log and creates missing column families before it sees the format.
+    /// Fails if this release can neither read nor migrate the database in `dir`. Call this read-only check first,
+    /// because [`Instance::open`] modifies the database before checking the format: it flushes the write-ahead log and
+    /// creates missing column families.
     pub(crate) fn inspect(
         dir: &Path,
         role: Role,
@@ -49,13 +50,15 @@ impl Instance {
         refuse_unknown_families(dir, role, families, formats)?;
         // Check before RocksDB reads the write-ahead log: its recovery can loop forever on a damaged record header.
         torn::refuse_damage(dir, role)?;
-        // Errors are ignored here: `Instance::open` diagnoses them, and checks the format again under the lock.
+        // Errors can be ignored here, because `Instance::open` runs into them again and reports them. That function
+        // also repeats the format check while it holds the database's file lock.
         let db = DB::open_for_read_only(&options::database(role), dir, false).ok();
         let found = db.and_then(|db| db.get(FORMAT_KEY).ok()??.try_into().ok());
         found.map_or(Ok(()), |found| formats.check(dir, u32::from_be_bytes(found)))
     }
 
-    /// Opens or creates the instance in `dir`, after [`Instance::inspect`]. It may still need a migration.
+    /// Opens or creates the database in `dir`, without migrating it to a newer format. Call [`Instance::inspect`]
+    /// first.
     pub(crate) fn open(
         dir: &Path,
         role: Role,
@@ -69,7 +72,8 @@ impl Instance {
             refuse_data_without_current(dir, role)?;
         }
         let floors = Floors::default();
-        // On a nearly full disk, compactions stay disabled until their size limits are in place.
+        // On a nearly full disk, an unrestricted compaction could use up the remaining space. In that case, open the
+        // database with compactions disabled, and enable them after `merges::limit` has capped their size.
         let room = fs4::available_space(dir).map_or(u64::MAX, |free| free / 4);
         let is_tight = role == Role::Ledger && bytes_under(dir) > room;
         let open = || {
@@ -191,7 +195,8 @@ impl Instance {
         self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
     }
 
-    /// Runs `change` while RocksDB cannot create files, and `then` afterwards. Returns the resulting options file.
+    /// Calls `change` while RocksDB cannot create files, as on a full disk. Next, lets RocksDB create files again and
+    /// calls `then`. Returns the text of the resulting RocksDB options file.
     #[cfg(test)]
     pub(crate) fn options_after_failed(&self, change: impl FnOnce(), then: impl FnOnce()) -> String {
         let away = self.dir.with_extension("away");
@@ -279,7 +284,8 @@ impl Instance {
     }
 }
 
-/// Retries opening after truncating a torn last record. Restores the record if opening still fails.
+/// Truncates a partly written last record from the write-ahead log, and calls `open` again. If opening still fails,
+/// puts the truncated bytes back.
 fn open_without_torn_end(
     dir: &Path,
     open: impl Fn() -> Result<DB, StorageError>,
@@ -323,7 +329,8 @@ fn refuse_data_without_current(dir: &Path, role: Role) -> Result<(), StorageErro
     Ok(())
 }
 
-/// If a corruption error names no file, attributes it to the write-ahead logs: RocksDB would have named a table file.
+/// Adds the likely file to a corruption error that names none. RocksDB names the file when a table is damaged, so an
+/// error without a file name probably comes from a write-ahead log.
 fn name_damaged_log(error: StorageError, dir: &Path) -> StorageError {
     let StorageError::Corrupt { path, reason, next_step } = error else { return error };
     if path != dir {

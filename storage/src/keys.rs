@@ -9,7 +9,8 @@ use std::ops::Bound;
 use witan_types::{Account, Epoch, GroupId, Height, Key, TxId};
 
 const TERMINATOR: [u8; 2] = [0, 0];
-/// A suffix that sorts after every version of a key, and before every longer key.
+/// Takes the place of `TERMINATOR` to form an upper bound in the history index. The bound sorts after every version of
+/// a state key, and before the next state key.
 const PAST_TERMINATOR: [u8; 2] = [0, 1];
 const ESCAPED_ZERO: [u8; 2] = [0, 0xFF];
 const HEIGHT_BYTES: usize = size_of::<Height>();
@@ -65,7 +66,8 @@ impl Buffer {
     }
 }
 
-/// Builds a key in a new buffer, with capacity for a user key, account or transaction id of `variable_bytes`.
+/// Builds a database key in a new buffer. `variable_bytes` sizes the buffer: it is the length of the state key, account
+/// or transaction id that the database key will contain.
 fn build_key(variable_bytes: usize, build: impl FnOnce(&mut Buffer) -> &[u8]) -> Vec<u8> {
     let mut buffer =
         Buffer(Vec::with_capacity(GROUP_BYTES + variable_bytes + TERMINATOR.len() + HEIGHT_BYTES));
@@ -93,8 +95,8 @@ pub(crate) fn group_range(group: GroupId) -> (Vec<u8>, Vec<u8>) {
     (group_start(group), group_start(GroupId(group.0.saturating_add(1))))
 }
 
-/// The key of a block's undo record. Undo records share the `state` column family, under the unused group ID
-/// `u32::MAX`.
+/// The key of a block's undo record, which holds the previous values of the internal state entries that the block
+/// changed. Undo records are stored in the `state` column family, under the otherwise unused group ID `u32::MAX`.
 pub(crate) fn undo(group: GroupId, height: Height) -> Vec<u8> {
     join(GroupId(u32::MAX), &[&at_height(group, height)])
 }
@@ -104,7 +106,7 @@ pub(crate) fn state(group: GroupId, key: &Key) -> Vec<u8> {
     build_key(key.0.len(), |buffer| buffer.state(group, key))
 }
 
-/// The state key inside [`state`]'s encoding.
+/// Extracts the state key from a database key built by [`state`].
 pub(crate) fn decode_state(bytes: &[u8]) -> Option<Key> {
     bytes.get(GROUP_BYTES..).map(|key| Key(key.to_vec()))
 }
@@ -114,17 +116,18 @@ pub(crate) fn at_height(group: GroupId, height: Height) -> Vec<u8> {
     join(group, &[&height.to_be_bytes()])
 }
 
-/// The height inside [`at_height`]'s encoding.
+/// Extracts the height from a key built by [`at_height`].
 pub(crate) fn decode_height(bytes: &[u8]) -> Option<Height> {
     Some(Height::from_be_bytes(bytes.get(GROUP_BYTES..)?.try_into().ok()?))
 }
 
-/// The key of a record that packs several of a block's receipts or changes. `first` is the index of its first item.
+/// The key of a record that holds consecutive receipts or state changes of one block. `first` is the position, within
+/// the block, of the record's first receipt or change.
 pub(crate) fn item(group: GroupId, height: Height, first: u32) -> Vec<u8> {
     join(group, &[&height.to_be_bytes(), &first.to_be_bytes()])
 }
 
-/// The height and the first item's index inside [`item`]'s encoding.
+/// Extracts the height and the first item's index from a key built by [`item`].
 pub(crate) fn decode_item(bytes: &[u8]) -> Option<(Height, u32)> {
     let (height, first) = bytes.get(GROUP_BYTES..)?.split_first_chunk()?;
     Some((Height::from_be_bytes(*height), u32::from_be_bytes(first.try_into().ok()?)))
@@ -135,7 +138,8 @@ pub(crate) fn account_index(group: GroupId, account: &Account, height: Height) -
     build_key(size_of::<Account>(), |buffer| buffer.account_index(group, account, height))
 }
 
-/// The first key past an account's index entries; `None` if both the group and the account are the maximum.
+/// The exclusive upper bound of an account's index entries. `None` if no such key exists, because every byte of the
+/// group ID and the account is `0xFF`.
 pub(crate) fn account_index_end(group: GroupId, account: &Account) -> Option<Vec<u8>> {
     let mut end = join(group, &[&account.0.0]);
     while let Some(last) = end.pop() {
@@ -147,7 +151,7 @@ pub(crate) fn account_index_end(group: GroupId, account: &Account) -> Option<Vec
     None
 }
 
-/// The height inside [`account_index`]'s encoding.
+/// Extracts the height from a key built by [`account_index`].
 pub(crate) fn decode_account_index(bytes: &[u8]) -> Option<Height> {
     bytes.last_chunk().map(|inverted| !Height::from_be_bytes(*inverted))
 }
@@ -162,13 +166,13 @@ pub(crate) fn record(group: GroupId, epoch: Epoch, seq: u64) -> Vec<u8> {
     join(group, &[&epoch.0.to_be_bytes(), &seq.to_be_bytes()])
 }
 
-/// The key under which the consensus log stores an epoch's stable height. The log has been truncated on the assumption
-/// that the ledger durably holds the blocks up to that height.
+/// The key under which the consensus log stores an epoch's stable height. The ledger must durably hold all blocks up to
+/// that height, because the log may have deleted its own records of them.
 pub(crate) fn stable(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"stable".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }
 
-/// The ledger's key for the last known sequence number of an epoch's consensus log.
+/// The key under which the ledger stores how far an epoch's consensus log has been written, as a sequence number.
 pub(crate) fn recorded(group: GroupId, epoch: Epoch) -> Vec<u8> {
     [b"recorded".as_slice(), &join(group, &[&epoch.0.to_be_bytes()])].concat()
 }
@@ -178,7 +182,7 @@ pub(crate) fn records_end(group: GroupId, epoch: Epoch) -> Vec<u8> {
     join(group, &[&epoch.0.to_be_bytes(), &u64::MAX.to_be_bytes(), &[0]])
 }
 
-/// The sequence number inside [`record`]'s encoding.
+/// Extracts the sequence number from a key built by [`record`].
 pub(crate) fn decode_seq(bytes: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(bytes.get(GROUP_BYTES + size_of::<u64>()..)?.try_into().ok()?))
 }
@@ -213,7 +217,7 @@ pub(crate) fn history_end(group: GroupId, key: &Key) -> Vec<u8> {
     join(group, &[&escape(key), &PAST_TERMINATOR])
 }
 
-/// The state key and the height inside [`history`]'s encoding.
+/// Extracts the state key and the height from a database key built by [`history`].
 pub(crate) fn decode_history(bytes: &[u8]) -> Option<(Key, Height)> {
     let body = bytes.get(GROUP_BYTES..)?;
     let (escaped, inverted) = body.split_at_checked(body.len().checked_sub(HEIGHT_BYTES)?)?;

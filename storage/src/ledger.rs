@@ -58,18 +58,20 @@ const SEALED_TIP: &[u8] = b"sealed";
 /// Metadata key prefix: a group's floor (its lowest unpruned height). Absent until the group is pruned or installed
 /// from a snapshot.
 const FLOOR: &[u8] = b"floor";
-/// Metadata key prefix: the pruned heights whose headers and seals are kept.
+/// Metadata key prefix: a list of heights at which the block is pruned, but its header and its seal (the quorum-signed
+/// execution result) are kept.
 const PINNED: &[u8] = b"pinned";
 /// Metadata key prefix: the height of the snapshot that a group's ledger started from.
 const BASE: &[u8] = b"base";
-/// Metadata key prefix: the height of the oldest receipts installed from a snapshot. Absent once they are pruned.
+/// Metadata key prefix: the height of the oldest receipts that came with an installed snapshot. The key is deleted when
+/// those receipts are pruned.
 const OLDEST_RECEIPTS: &[u8] = b"receipts";
 /// Metadata key prefix: the newest height whose transactions are not indexed by signer.
 const UNINDEXED: &[u8] = b"unindexed";
 /// Metadata key prefix: a flag that is set while a group's snapshot install is incomplete.
 const INSTALLING: &[u8] = b"installing";
 
-/// The approximate size of a block without transactions or envelopes.
+/// The approximate size of a block that has no transactions and no messages from other groups.
 const BLOCK_OVERHEAD_BYTES: usize = 1_024;
 /// An upper estimate of the size of a block's write batch, as a multiple of the block's size.
 const BATCH_SIZE_FACTOR: usize = 4;
@@ -100,7 +102,7 @@ impl LedgerStore {
         LedgerStore { instance, group, trees, on_failure, indexes_signers: true }
     }
 
-    /// Sets whether the blocks written through this handle are indexed by signer, as they are by default. See
+    /// Sets whether this handle indexes transactions by their signer when it writes a block. The default is `true`. See
     /// [`LedgerStore::unindexed`].
     #[must_use]
     pub fn indexing_signers(self, indexes_signers: bool) -> LedgerStore {
@@ -120,8 +122,9 @@ impl LedgerStore {
         self.instance.sync()
     }
 
-    /// Notes that an epoch's consensus log has reached sequence number `seq`, for [`LedgerStore::recorded`]. Like a
-    /// block, the note is durable after the next sync.
+    /// Stores in the ledger that the consensus log of `epoch` has reached sequence number `seq`. Comparing the log with
+    /// [`LedgerStore::recorded`] later reveals whether the log has lost records. The number is durable after the next
+    /// sync.
     ///
     /// # Errors
     /// If the disk fails.
@@ -131,8 +134,8 @@ impl LedgerStore {
         self.instance.write(batch, false)
     }
 
-    /// The sequence number that [`LedgerStore::note_recorded`] last stored for an epoch, or 0. A consensus log that
-    /// ends earlier has lost records.
+    /// The sequence number that [`LedgerStore::note_recorded`] last stored for `epoch`, or 0 if none was stored. If the
+    /// epoch's consensus log ends below this number, the log has lost records.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt.
@@ -202,8 +205,8 @@ impl LedgerStore {
             .or_else(|| uses_epochs(commit).then_some(EPOCH_LEDGER))
             .or(has_references.then_some(SNAPSHOT_LEDGER));
         let raises_format = stored_format < format;
-        // Pruning also writes the format number. Holding its lock keeps it from overwriting this number with a lower
-        // one.
+        // Pruning also writes the format number, and could overwrite the new number with a lower one. To prevent that
+        // race, hold the pruning lock until the batch is written.
         let floors = raises_format.then(|| self.trees.lock_floors());
         if let Some(format) = format.filter(|_| floors.is_some()) {
             self.instance.require_format(&mut batch, format)?;
@@ -211,13 +214,14 @@ impl LedgerStore {
         self.instance.write(batch, false)
     }
 
-    /// The oldest height whose changes and transaction lists are stored. After a snapshot install, they start at the
-    /// block after the snapshot.
+    /// The oldest height for which a block's state changes and transactions can be listed. Right after a snapshot is
+    /// installed, this is the snapshot's height + 1.
     pub fn oldest_changes(&self) -> Height {
         self.or_report(self.snapshot().read_oldest_changes())
     }
 
-    /// Atomically writes the seals and raises [`SEALED_TIP`]. `next` is the height after the newest stored block.
+    /// Writes the seals (quorum-signed execution results) and raises [`SEALED_TIP`] in one atomic batch. `next` is the
+    /// height after the newest stored block, and every seal must be for a lower height.
     fn write_seals(&self, next: Height, seals: &[Seal]) -> Result<(), StorageError> {
         let Some(highest) = seals.iter().map(|seal| seal.outcome.height).max() else { return Ok(()) };
         if highest >= next {
@@ -268,7 +272,7 @@ impl LedgerStore {
     }
 }
 
-/// Whether a release of protocol version 1 would misread a block.
+/// Whether the block uses a feature of protocol version 2, so that older releases would misread it.
 fn uses_epochs(BlockCommit { block, outcome, .. }: &BlockCommit) -> bool {
     let has_actions = || block.payload.transactions().any(|known| known.transaction.action().is_some());
     outcome.epoch > Epoch(1)
@@ -277,14 +281,14 @@ fn uses_epochs(BlockCommit { block, outcome, .. }: &BlockCommit) -> bool {
         || (outcome.group == GroupId::ROOT && has_actions())
 }
 
-/// Whether a release of protocol version 2 would misread a block.
+/// Whether the block uses a feature of protocol version 3, so that older releases would misread it.
 fn uses_moves(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> bool {
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     changes.iter().map(|(key, _)| key).take_while(|key| key.is_reserved()).any(is_of_moves)
         || (outcome.group == GroupId::ROOT && actions.any(|action| action.protocol() >= MOVES_PROTOCOL))
 }
 
-/// Whether a release of protocol version 3 would misread a block.
+/// Whether the block uses a feature of protocol version 4, so that older releases would misread it.
 fn uses_failover(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> bool {
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
@@ -293,14 +297,15 @@ fn uses_failover(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> b
             || records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_failover(key, entry))))
 }
 
-/// Whether a release of protocol version 4 would misread a block.
+/// Whether the block uses a feature of protocol version 5, so that older releases would misread it.
 fn uses_leases(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
     records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_leases(key, entry)))
         || block.payload.transactions().any(|tx| tx.transaction.protocol() >= LEASES_PROTOCOL)
 }
 
-/// Whether a release that predates protocol version `protocol` (6 or later) would misread a block.
+/// Whether the block needs protocol version `protocol` or later, so that older releases would misread it. `protocol`
+/// must be at least 6.
 fn uses_protocol(BlockCommit { block, changes, .. }: &BlockCommit, protocol: u32) -> bool {
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
@@ -308,14 +313,16 @@ fn uses_protocol(BlockCommit { block, changes, .. }: &BlockCommit, protocol: u32
         || actions.any(|action| action.protocol() >= protocol)
 }
 
-/// Whether an entry shows that this protocol version or a later one is in use.
+/// Whether a state entry describes the group's current epoch, and that epoch runs protocol version `protocol` or later.
 fn is_of_protocol(key: &Key, entry: &Entry, protocol: u32) -> bool {
     Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(protocol)
 }
 
-/// Whether an entry shows that protocol version 5 is in use, so that its ops can appear in blocks, receipts and
-/// messages. A shard created at version 5 has no such entry. The root group's entry covers that shard, because all
-/// groups share one database and format number.
+/// Whether a state entry shows that protocol version 5 is in use. If so, blocks, receipts and messages may contain
+/// version 5 operations, and the ledger's format number must be raised.
+///
+/// A shard created at version 5 has no such entry, but the root group has one. That is enough, because all groups share
+/// one database and one format number.
 fn is_of_leases(key: &Key, entry: &Entry) -> bool {
     match Record::of(key) {
         Some(Record::OwnEpoch) => protocol_of(entry) >= Some(LEASES_PROTOCOL),
@@ -329,7 +336,8 @@ fn is_of_failover(key: &Key, entry: &Entry) -> bool {
         && epoch_of(entry).is_some_and(|record| record.engine.protocol() >= FAILOVER_PROTOCOL)
 }
 
-/// Whether a key names a record that shows that the group takes part in slot moves.
+/// Whether `key` belongs to an internal record used for slot moves, which transfer part of the key space between
+/// shards.
 fn is_of_moves(key: &Key) -> bool {
     matches!(
         Record::of(key),

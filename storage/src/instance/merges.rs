@@ -14,27 +14,32 @@ use std::sync::{Mutex, PoisonError};
 
 /// The number of sorted runs that one compaction merges while disk space is short.
 const WIDTH: usize = 8;
-/// Compaction skips a run larger than `available space / ROOM_SHARE`, so that three concurrent merges fit on the disk.
+/// While disk space is short, sorted runs larger than `available space / ROOM_SHARE` are excluded from compaction. A
+/// compaction of `WIDTH` runs then needs at most a quarter of the space, so three can run concurrently.
 const ROOM_SHARE: u64 = 4 * WIDTH as u64;
-/// While space is short, compaction also skips runs above this size. Each merge rewrites the previous merge's output,
-/// so merges would otherwise keep growing.
+/// While disk space is short, sorted runs above this size are excluded from compaction. Each compaction rewrites the
+/// output of the previous one, so without this cap compactions would keep getting larger.
 const MAX_RUN_BYTES: u64 = 256 * 1024 * 1024;
-/// A family with more runs than this is still compacting the backlog that built up while space was short.
+/// A shortage of disk space leaves a backlog of uncompacted sorted runs, so the write-stall thresholds are raised.
+/// After the shortage, they return to normal once the column family has at most this many runs.
 const SETTLED_RUNS: usize = 32;
-/// A percentage that no real size ratio reaches, and that RocksDB can multiply by a size without overflow.
+/// A value for `max_size_amplification_percent` so high that size amplification never triggers a compaction. It is
+/// still low enough that RocksDB can multiply it by a file size without overflow.
 const UNREACHED_PERCENT: i32 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Limit {
-    /// The number of oldest runs that no merge may include, or `None` if the whole family fits.
+    /// How many of the oldest sorted runs are excluded from compaction. `None` if there is enough disk space to compact
+    /// the whole column family.
     frozen: Option<usize>,
-    /// The number of runs that do not count toward a write stall.
+    /// The number added to RocksDB's level-0 write-stall thresholds, so that sorted runs left uncompacted for lack of
+    /// disk space do not stall writes.
     excused: usize,
     /// Whether RocksDB failed to set this limit. If so, either this limit or the previous one is in force.
     is_uncertain: bool,
 }
 
-/// The limit in force for each family.
+/// The current compaction limit of each column family, by family name.
 #[derive(Default)]
 pub(crate) struct MergeLimits(Mutex<BTreeMap<&'static str, Limit>>);
 
@@ -49,7 +54,9 @@ impl Limit {
     }
 
     fn options(self, shape: Shape, usual: options::Merging) -> [(&'static str, String); 5] {
-        // With an unlimited size ratio, RocksDB merges the newest runs as soon as there are `WIDTH` unfrozen runs.
+        // To keep the `frozen` oldest runs out of compaction, trigger a compaction only when `WIDTH` newer runs exist,
+        // and merge exactly `WIDTH` runs. The unlimited size ratio makes RocksDB pick the newest runs, whatever their
+        // sizes.
         let (trigger, ratio, widths, amplification) = match self.frozen {
             Some(frozen) => (frozen + WIDTH, i32::MAX, (WIDTH, WIDTH), UNREACHED_PERCENT),
             None => (usual.trigger, usual.size_ratio, (usual.min_width, u32::MAX as usize), 200),
@@ -63,8 +70,8 @@ impl Limit {
             ("level0_file_num_compaction_trigger", trigger.to_string()),
             ("level0_slowdown_writes_trigger", (options::SLOW_AT_FILES as usize + self.excused).to_string()),
             ("level0_stop_writes_trigger", (options::STOP_AT_FILES as usize + self.excused).to_string()),
-            // Under a limit, write blob files from level 0 on: limited merges may never leave that level, and pruning
-            // frees blob files more cheaply than tables.
+            // Pruning frees blob files more cheaply than tables. While disk space is short, compaction may never move
+            // data out of level 0, so large values must go to blob files already at that level.
             (
                 "blob_file_starting_level",
                 u8::from(shape == Shape::Sequence && self.frozen.is_none()).to_string(),
@@ -84,8 +91,8 @@ fn level_zero_files(instance: &Instance, family: &str) -> usize {
     usize::try_from(instance.property(family, "rocksdb.num-files-at-level0")).unwrap_or(0)
 }
 
-/// The bytes that universal compaction must rewrite to bring every family down to its usual number of runs. RocksDB
-/// estimates this only for leveled compaction.
+/// Estimates the backlog of universal compaction: the bytes to rewrite until every column family is down to its usual
+/// number of sorted runs. RocksDB's own estimate covers only leveled compaction.
 pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
     let files = instance.db().live_files().unwrap_or_default();
     let pending = |(name, shape): &Family| {
@@ -96,14 +103,16 @@ pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
     families.iter().filter_map(pending).sum()
 }
 
-/// Limits the merges that start from now on to `room` bytes.
+/// Configures each column family so that its compactions fit in `room` bytes of disk space. Compactions that are
+/// already running are not affected.
 pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Result<(), StorageError> {
     let mut limits = instance.merge_limits().0.lock().unwrap_or_else(PoisonError::into_inner);
     let mut result = Ok(());
     for (name, shape, usual) in
         families.iter().filter_map(|(name, shape)| Some((*name, *shape, shape.merging()?)))
     {
-        // Before a restart, a shortage of space may have left many runs uncompacted. They must not stall writes now.
+        // The previous process may have left many sorted runs uncompacted for lack of disk space. On the first call
+        // after opening, count the existing level-0 files, so that the write-stall thresholds can allow for them.
         let inherited = if limits.contains_key(name) { 0 } else { level_zero_files(instance, name) };
         let old = limits.entry(name).or_default();
         if *old == Limit::default() && inherited <= SETTLED_RUNS && instance.table_bytes(name) <= room {
@@ -117,7 +126,8 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
             let set =
                 instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())));
             *old = Limit { is_uncertain: set.is_err(), ..new };
-            // Continue after an error: on a full disk every call fails, but every family still needs its limit.
+            // Continue with the other families after an error. On a full disk, RocksDB reports an error because it
+            // cannot save its options file, but it may still have applied the limit.
             result = result.and(set);
         }
     }

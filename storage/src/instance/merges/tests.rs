@@ -16,7 +16,8 @@ fn settle(instance: &Instance) -> Vec<u64> {
 }
 
 fn add_run(instance: &Instance, key: u8, bytes: usize) -> Vec<u64> {
-    // Write small values, because a large value would go to a blob file.
+    // Split the data into small values. A large value would go to a blob file, and would not add to the sorted run's
+    // size.
     for (index, value) in (u32::from(key) << 16..).zip(vec![key; bytes].chunks(250)) {
         instance.db().put_cf(instance.family(HISTORY), index.to_be_bytes(), value).unwrap();
     }
