@@ -10,7 +10,8 @@ use std::io;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-/// The timestamp file. If it is missing, or empty because its creation time was unknown, the folder counts as original.
+/// The name of the timestamp file, which contains its own creation time, or nothing if that time was unknown. If the
+/// file is missing or empty, the folder is assumed not to be a copy.
 const FILE: &str = "ORIGINAL";
 
 /// Fails if `folder` is a copy, and otherwise writes a new timestamp file for the next start to check. Accepts any

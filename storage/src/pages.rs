@@ -1,7 +1,7 @@
-//! A group's page file, which holds the state tree pages that are evicted from memory or belong to a checkpoint.
+//! A group's page file. It holds the state tree's pages that were evicted from memory or belong to a checkpoint.
 //!
-//! The tree only queues writes and read-ahead, which a background thread performs. A page is never overwritten while
-//! the tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
+//! The tree queues its page writes and prefetch requests, and a background thread performs them. A page is never
+//! overwritten while the tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
 
 mod descriptor;
 mod index;
@@ -23,7 +23,7 @@ use std::{fmt, io};
 use witan_ledger::{PageId, PageStore, TreeCheckpoint};
 use witan_types::{GroupId, Height};
 
-/// The folder of the page files, inside the ledger's.
+/// The subfolder of the ledger's folder that holds the page files.
 pub(crate) const FOLDER: &str = "trees";
 /// The unit of allocation. With 32-bit offsets a file holds 512 GiB, or about five billion keys.
 const UNIT_BYTES: usize = 128;
@@ -31,13 +31,14 @@ const UNIT_BYTES: usize = 128;
 const WRITE_BATCH: usize = 64;
 /// Backpressure: with this many pages queued, the caller writes them itself.
 const MAX_UNWRITTEN: usize = 8_192;
-/// The maximum number of pages kept from read-ahead.
+/// The maximum number of prefetched pages held in memory.
 const MAX_PREFETCHED: usize = 4_096;
-/// The capacity of the background thread's queue. When it is full, new jobs are dropped. This is safe, because the
-/// caller reads or writes the pages itself when it needs to.
+/// The capacity of the background thread's job queue. When the queue is full, new jobs are dropped. This is safe: a
+/// page that was not read ahead is read on demand, and an unwritten page stays in memory until a later write.
 const MAX_JOBS: usize = 64;
 
-/// A group's page file. A page's ID is its offset and checksum, so a read also detects a write that the disk lost.
+/// The file that stores the pages of a group's state tree. A page's ID holds the page's offset and its checksum. If the
+/// disk loses a write, the old bytes at that offset do not match the ID's checksum, so a read detects the loss.
 pub(crate) struct PageFile {
     shared: Arc<Shared>,
     /// The background thread and its job queue; `None` while the file is suspended.
@@ -45,8 +46,8 @@ pub(crate) struct PageFile {
     index_path: PathBuf,
     /// The durable checkpoint, which holds one reference to each of its pages.
     saved: Mutex<Option<TreeCheckpoint>>,
-    /// The checkpoints whose index write failed. A failed write may still have reached the disk, so their pages must
-    /// not be reused either.
+    /// The checkpoints for which writing the index file failed. The write may still have reached the disk, so a restart
+    /// could load one of these checkpoints. Their pages must therefore not be reused yet.
     uncertain: Mutex<Vec<TreeCheckpoint>>,
     on_failure: FailureHandler,
 }
@@ -54,15 +55,16 @@ pub(crate) struct PageFile {
 struct Shared {
     descriptor: Descriptor,
     state: Mutex<State>,
-    /// Held while queued pages are written, so that two threads cannot write the same page. The slower thread could
-    /// otherwise overwrite an extent that has since been reused.
+    /// Held while queued pages are written, so that two threads cannot write the same page. Otherwise the page's space
+    /// could be freed and reused after the first thread's write, and the second thread would overwrite the new page.
     writing: Mutex<()>,
 }
 
 #[derive(Default)]
 struct State {
     extents: Extents,
-    /// The queued pages by offset, each with a reference to its extent.
+    /// The pages waiting to be written, by offset. Each holds a reference in `extents`, so that its space in the file
+    /// is not reused before the write.
     unwritten: BTreeMap<u32, Arc<[u8]>>,
     prefetched: BTreeMap<[u32; 2], Vec<u8>>,
     prefetch_order: VecDeque<[u32; 2]>,
@@ -133,7 +135,8 @@ impl PageFile {
         })
     }
 
-    /// Opens the page file and starts the background thread, unless that is done. Both last until `suspend`.
+    /// Keeps the page file open and runs the background thread until `suspend` is called. Does nothing if the thread is
+    /// already running.
     pub(crate) fn activate(&self) -> Result<(), StorageError> {
         let mut worker = lock(&self.worker);
         if worker.is_none() {
@@ -147,7 +150,7 @@ impl PageFile {
         Ok(())
     }
 
-    /// Ends the thread and closes the descriptor. Every operation still works, but opens the file itself.
+    /// Stops the background thread and closes the file. Later operations still work: each opens the file temporarily.
     pub(crate) fn suspend(&self) {
         let mut worker = lock(&self.worker);
         if let Some((jobs, thread)) = worker.take() {
@@ -168,7 +171,7 @@ impl PageFile {
         if is_due { self.shared.write_queued() } else { Ok(()) }
     }
 
-    /// Makes every page that was put durable.
+    /// Writes the queued pages and syncs the file, so that all pages stored so far are durable.
     pub(crate) fn sync(&self) -> Result<(), StorageError> {
         self.shared.write_queued()?;
         self.shared.file()?.sync_data().map_err(|error| self.shared.error(&error))
@@ -214,7 +217,7 @@ impl PageFile {
     }
 
     fn for_each_extent(&self, checkpoint: &TreeCheckpoint, change: fn(&mut Extents, u32)) {
-        // Locking for each page keeps a large checkpoint from blocking the tree.
+        // Take the lock once per page, so that the tree can use the file while a large checkpoint is being processed.
         checkpoint
             .pages()
             .for_each(|(PageId([offset, _]), _)| change(&mut lock(&self.shared.state).extents, offset));

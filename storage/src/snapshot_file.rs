@@ -1,9 +1,11 @@
 //! The snapshot file format, which is also used to stage downloads.
 //!
-//! A file is a tag followed by frames: a little-endian 32-bit length, a CRC-32 of the payload, and the payload. The
-//! first frame is the [`Manifest`], and each later frame is a [`Part`]. Groups follow in the manifest's order, each
-//! starting with a head part. Seals (quorum-signed execution results) authenticate the contents; the checksums only
-//! distinguish damage from forgery.
+//! A file is a format tag followed by frames. Each frame has a little-endian 32-bit length, a CRC-32 of the payload,
+//! and the payload. The first frame is the [`Manifest`], and each later frame is a [`Part`]. The parts are ordered by
+//! group, as in the manifest, and a group's first part is called its head.
+//!
+//! Seals (quorum-signed execution results) authenticate the contents. The checksums serve only to tell accidental
+//! damage from forgery.
 //!
 //! The root group's head holds the proof of every epoch change, so its size is limited only by the frame's length
 //! field.
@@ -26,7 +28,7 @@ const TAG_PREFIX: &[u8] = b"witan-snapshot-";
 const TAG: &[u8; 17] = b"witan-snapshot-1\n";
 const FRAME_HEADER_BYTES: u64 = 8;
 
-/// The table of contents.
+/// A snapshot file's table of contents.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Manifest {
     /// The chain that the snapshot belongs to.
@@ -41,7 +43,8 @@ impl Wire for Manifest {
 }
 
 impl Manifest {
-    /// The size limit of the first part.
+    /// The size limit of the file's first part. If that part belongs to the root group, it holds the proof of every
+    /// epoch change, so it may be as large as a frame allows.
     fn max_head_bytes(&self) -> usize {
         if self.groups.first().is_some_and(|(group, _)| *group == GroupId::ROOT) {
             u32::MAX as usize
@@ -57,7 +60,7 @@ pub enum FileError {
     /// An I/O operation failed.
     #[error("it cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// The file lacks the tag.
+    /// The file does not start with the tag that identifies the snapshot format.
     #[error("it is not a Witan snapshot")]
     NotASnapshot,
     /// The tag is that of a later format.
@@ -71,7 +74,7 @@ pub enum FileError {
     Damaged(u64),
 }
 
-/// Reads a file's frames in order. It verifies no seal.
+/// Reads a snapshot file's frames in order. It verifies checksums, but not the signatures that authenticate the data.
 #[derive(Debug)]
 pub struct SnapshotReader {
     file: BufReader<File>,

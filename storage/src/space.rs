@@ -18,10 +18,11 @@ use std::fs;
 
 /// The space that a compaction leaves free, to allow for estimation errors.
 const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
-/// The maximum wait for background jobs to finish. A busy ledger always has some running.
+/// The maximum wait for RocksDB's background jobs to finish. A busy ledger always has jobs running, so an unbounded
+/// wait might never end.
 const DELETION_WAIT_MICROS: u64 = 5_000_000;
 
-/// Measures the bytes that a compaction may write now.
+/// A callback that returns how many bytes of disk space a compaction may use at this moment.
 type Room<'a> = &'a dyn Fn() -> Result<u64, StorageError>;
 
 impl Storage {
@@ -54,7 +55,7 @@ impl LedgerDb {
         families::FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum()
     }
 
-    /// The free bytes of the ledger's disk beyond `min_free_bytes`.
+    /// The free bytes on the ledger's disk minus `min_free_bytes`, or 0 if less than that is free.
     ///
     /// # Errors
     /// If the free space cannot be determined.
@@ -72,10 +73,10 @@ impl LedgerDb {
         merges::limit(&self.instance, &families::FAMILIES, room)
     }
 
-    /// Like [`LedgerDb::reclaim`], but fails if any part is skipped for lack of space.
+    /// Like [`LedgerDb::reclaim`], but fails if there is too little free space to compact the whole ledger.
     ///
     /// # Errors
-    /// [`StorageError::Full`] if a part is skipped; otherwise if the disk fails. No data is lost.
+    /// [`StorageError::Full`] if any files were skipped, or another error if the disk fails. No data is lost.
     pub fn compact(&self, min_free_bytes: u64) -> Result<(), StorageError> {
         let reason =
             format!("a part of the ledger cannot be compacted while {min_free_bytes} bytes stay free");
@@ -84,26 +85,27 @@ impl LedgerDb {
             .ok_or(StorageError::Full { path: self.dir().into(), reason })
     }
 
-    /// Rewrites the ledger without its pruned data, keeping `min_free_bytes` free. Returns false if a part was skipped
-    /// because its live data does not fit on the disk.
+    /// Compacts the ledger to reclaim the space of pruned data, while keeping `min_free_bytes` free on the disk.
+    /// Returns false if any files were skipped because the disk has no room for a copy of their live data.
     ///
     /// # Errors
     /// If the disk fails. No data is lost.
     pub fn reclaim(&self, min_free_bytes: u64) -> Result<bool, StorageError> {
-        // Reserve a quarter of the room for blocks that arrive during the compaction: a running node stops at
-        // `min_free_bytes`.
+        // A running node stops when its free space falls to `min_free_bytes`. Leave a quarter of the space above that
+        // limit for the blocks that arrive during the compaction.
         let usable = |room: u64| if min_free_bytes > 0 { room / 4 * 3 } else { room };
         self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)).map(usable))
     }
 
     fn reclaim_within(&self, room: Room<'_>) -> Result<bool, StorageError> {
         let (db, mut left) = (self.instance.db(), families::FAMILIES.to_vec());
-        // This frees the write-ahead log, and lets the estimates see all data.
+        // Flush the memtables, so that RocksDB can delete its write-ahead log and the size estimates cover all data.
         for (name, _) in &left {
             db.flush_cf(self.instance.family(name)).map_err(|error| self.instance.error(&error))?;
         }
         let pruned_at = db.latest_sequence_number();
-        // Start with the blob-backed families, which reclaim the most space for the least temporary space.
+        // Start with the column families that keep their values in blob files. Compacting them frees the most space and
+        // needs the least temporary space.
         left.sort_by_key(|(name, shape)| (*shape != Shape::Sequence, self.instance.table_bytes(name)));
         self.await_deletions();
         while !left.is_empty() {
@@ -131,7 +133,8 @@ impl LedgerDb {
     fn await_deletions(&self) {
         let mut options = rocksdb::WaitForCompactOptions::default();
         options.set_timeout(DELETION_WAIT_MICROS);
-        // Ignore errors: a timeout only underestimates the free space, and the next write reports a disk error.
+        // Errors are safe to ignore. After a timeout, some files are not deleted yet, so the caller merely sees less
+        // free space. After a disk error, the next write fails and reports it.
         self.instance.db().wait_for_compact(&options).ok();
     }
 

@@ -34,9 +34,9 @@ impl fmt::Debug for Storage {
 }
 
 impl Storage {
-    /// Opens or creates both instances under `dir`. A torn record that a crash left at the end of a write-ahead log is
-    /// dropped. An older format is migrated first, with progress as `tracing` events at level `info`; an interrupted
-    /// migration resumes.
+    /// Opens or creates the consensus log and the ledger under `dir`. If a crash left a torn record at the end of a
+    /// write-ahead log, that record is dropped. A database in an older format is migrated first, and an interrupted
+    /// migration resumes. Migrations report their progress as `tracing` events at level `info`.
     ///
     /// # Errors
     /// If the directory is in use, damaged, or written by a newer or pre-release version, or if the disk fails.
@@ -58,7 +58,7 @@ impl Storage {
         limits: migration::Limits,
     ) -> Result<Storage, StorageError> {
         let (log_dir, ledger_dir) = (dir.join("consensus"), dir.join(database::FOLDER));
-        // Neither instance changes unless this version can use both.
+        // Inspect both databases before opening either, so that nothing is modified if one of them is unusable.
         Instance::inspect(&log_dir, Role::Consensus, &log::FAMILIES, log_formats)?;
         LedgerDb::inspect(&ledger_dir, ledger_formats)?;
         let cache = Cache::new_lru_cache(options.cache_bytes);
@@ -71,10 +71,11 @@ impl Storage {
         Ok(Storage { dir: dir.to_path_buf(), consensus, log, ledger })
     }
 
-    /// Durably records `chain` in a new directory, or checks it in an existing directory. Call this first.
+    /// Durably records the chain ID in a new data directory, or checks that an existing directory belongs to `chain`.
+    /// Call this before any other use of the storage.
     ///
     /// # Errors
-    /// [`StorageError::OtherChain`] if either instance is another chain's, or if the disk fails.
+    /// [`StorageError::OtherChain`] if either database belongs to another chain, or if the disk fails.
     pub fn set_identity(&self, chain: ChainId) -> Result<(), StorageError> {
         self.consensus.set_chain(chain)?;
         self.ledger.instance.set_chain(chain)

@@ -11,7 +11,7 @@ use std::{fs, io};
 
 /// The folder of the new database while it is built.
 pub(crate) const STAGING: &str = "restore-staging";
-/// The folder of the completed new database while the old files move out.
+/// The folder where the completed new database waits while the old database's files are moved out.
 pub(crate) const COMMITTED: &str = "restore-committed";
 /// The folder of the new database while its files move into the ledger's folder.
 pub(crate) const INCOMING: &str = "restore-incoming";

@@ -18,9 +18,10 @@ use std::path::{Path, PathBuf};
 /// Verifies every write-ahead log in `dir`. Writes nothing, because another process may own the directory.
 ///
 /// # Errors
-/// If the disk fails, or [`StorageError::Corrupt`] for damage that RocksDB's recovery would mishandle. In the consensus
-/// log, that is anything but a torn last record. In the ledger, it is only a header on which RocksDB would loop
-/// forever; after other damage, the ledger recovers to the preceding record.
+/// If the disk fails, or [`StorageError::Corrupt`] for damage that RocksDB's recovery would mishandle. The consensus
+/// log and a signer's database are refused for any damage except a torn last record. The ledger is refused only for a
+/// record header that would make RocksDB loop forever. After any other damage to the ledger's write-ahead log, RocksDB
+/// recovers the records that precede the damage.
 pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> {
     let logs = logs(dir)?;
     for log in &logs {

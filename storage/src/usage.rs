@@ -95,7 +95,8 @@ impl LedgerDb {
         size("rocksdb.total-sst-files-size").saturating_add(size("rocksdb.total-blob-file-size"))
     }
 
-    /// Estimates a group's bytes in the history index's blob files by sampling the group's first index entries.
+    /// Estimates how many bytes of the history index's blob files belong to `group`. The estimate is extrapolated from
+    /// the group's first index entries.
     fn history_blob_weight(&self, group: GroupId) -> Result<u128, StorageError> {
         let ((start, end), tables) = (keys::group_range(group), self.weight(HISTORY, group)?);
         let (mut in_blobs, mut inline, mut iterator) = (1, 1, self.instance.iterate(HISTORY, Some(end)));
@@ -112,8 +113,8 @@ impl LedgerDb {
         Ok(in_blobs * tables.max(inline) / inline)
     }
 
-    /// A positive number proportional to a group's bytes in a family. RocksDB's estimate omits blob files, so the
-    /// families that are ordered by height are sampled.
+    /// A positive number proportional to a group's bytes in a column family. Blocks, changes and receipts are stored in
+    /// blob files, which RocksDB's size estimate omits, so their size is extrapolated from a sample of heights.
     fn weight(&self, family: &str, group: GroupId) -> Result<u128, StorageError> {
         let (start, end) = keys::group_range(group);
         if ![BLOCKS, CHANGES, RECEIPTS].contains(&family) {

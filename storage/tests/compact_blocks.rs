@@ -1,18 +1,19 @@
-//! In ledger format 11, a stored block omits all but the shortest written values, and refers to the copies in the
-//! block's state changes.
+//! Tests of compact blocks (ledger format 11). The values that a block writes are already stored with its state
+//! changes, so the stored block refers to those copies. Only very short values stay inline.
 
 use crate::shared_values::{assert_whole_under, put};
 use crate::snapshots::{GROUP, append, execute, ledger, noise, open, own, prune};
 use witan_storage::{LedgerDb, LedgerStore};
 use witan_types::{Height, Op};
 
-/// A store with the signer index disabled, so that its first block with receipts raises the format to 11.
+/// A store that writes compact blocks, which need ledger format 11. Disabling the index of transactions by signer makes
+/// the store upgrade to that format when it first writes a block with receipts.
 fn compact(db: &LedgerDb) -> LedgerStore {
     db.ledger(GROUP).indexing_signers(false)
 }
 
-/// Writes values below and above the minimum size for storage by reference. Some puts are repeated, overwritten, undone
-/// or deleted.
+/// The transactions of one block. Some values are short enough to be stored inline in the block, and others are stored
+/// by reference. Some puts are repeated, overwritten, rolled back or followed by a delete.
 fn workload(height: Height) -> Vec<Vec<Op>> {
     let value = |bytes| noise(height, bytes);
     vec![

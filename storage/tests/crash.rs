@@ -153,7 +153,8 @@ fn the_consensus_log_drops_a_last_record_with_any_page_missing() {
         lose_page(&newest(&copy.path().join("consensus"), "log"), page);
         assert_eq!(records(copy.path()), Ok(6), "page {page}");
     }
-    // In the page shared with the previous record, only the last record's bytes can be lost.
+    // The last record starts in the page where the previous record ends. The previous record was already synced, so
+    // zero only the last record's part of that page.
     let copy = copy_as_killed(dir.path());
     let log = newest(&copy.path().join("consensus"), "log");
     let mut bytes = fs::read(&log).unwrap();
@@ -235,7 +236,8 @@ fn damage_that_looks_like_a_torn_write_is_refused_if_a_record_follows() {
 
 #[test]
 fn a_value_that_looks_like_a_record_does_not_make_a_torn_write_look_like_damage() {
-    // Genuine records of another log, with sequence numbers well beyond the torn record's.
+    // Build a value out of real records from another write-ahead log. Their sequence numbers are well above those of
+    // the record that this test tears.
     let other = tempfile::tempdir().unwrap();
     let offsets = write_values(other.path(), &open(other.path()).unwrap(), vec![vec![7; 10]; 30]);
     let mut value = fs::read(newest(&other.path().join("consensus"), "log")).unwrap().split_off(offsets[10]);

@@ -30,8 +30,8 @@ fn a_large_compressible_value_is_only_written_compressed() {
     assert_eq!(ledger.entry_at(&key, 0), held);
 }
 
-/// Release builds link RocksDB without a compression library. A development build may include one, and RocksDB would
-/// then compress by default.
+/// Release builds link RocksDB without a compression library, so they cannot read files that RocksDB compressed. A
+/// development build may include such a library, which RocksDB would use unless compression is turned off.
 #[test]
 fn rocksdb_compresses_nothing() {
     let dir = tempfile::tempdir().unwrap();
@@ -50,7 +50,8 @@ fn rocksdb_compresses_nothing() {
     }
 }
 
-/// Blob files last as long as their blocks. With one file per flush, a busy node would have millions within months.
+/// A blob file is kept until the blocks in it are pruned. If each flush created a blob file, a busy node would have
+/// millions of them within months.
 #[test]
 fn values_of_several_flushes_share_a_file() {
     let dir = tempfile::tempdir().unwrap();

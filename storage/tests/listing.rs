@@ -19,7 +19,7 @@ use witan_types::{
 struct TxSpec {
     signer: u8,
     paid: Vec<u8>,
-    /// The number of blocks until the receipt: 0 for a single-shard transaction.
+    /// The number of blocks between the transaction and its receipt. It is 0 for a single-shard transaction.
     delay: u8,
     /// Selects the [`outcome`].
     kind: u8,

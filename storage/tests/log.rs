@@ -1,4 +1,4 @@
-//! Persistence of the consensus log and the signing markers.
+//! Persistence of the consensus log and of the marker files that record in which epochs a validator has signed.
 
 use crate::common::open;
 use proptest::collection::vec;

@@ -53,7 +53,7 @@ fn a_log_that_is_truncated_after_every_record_flushes_in_bounded_memory() {
     });
 }
 
-/// Logs written by the first release start every range tombstone at 0.
+/// In a consensus log written by Witan's first release, every range tombstone starts at record 0, so they all overlap.
 #[test]
 fn a_log_with_overlapping_tombstones_opens_in_bounded_memory() {
     with_bounded_memory(|dir| {

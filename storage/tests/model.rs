@@ -10,7 +10,8 @@ use witan_ledger::{Entry, Store as _};
 use witan_storage::LedgerStore;
 use witan_types::{GroupId, Height, Key, TxId};
 
-/// One block: changes (key to its new value, or deletion), receipts, and whether it gets a seal.
+/// One generated block: its state changes (`None` deletes the key), its number of receipts, and whether it gets a seal
+/// (a quorum-signed execution result).
 type Step = (Vec<(Key, Option<Vec<u8>>)>, u32, bool);
 
 /// An arbitrary user key. Reserved keys, which start with a zero byte, are excluded because they have no history.
@@ -21,7 +22,8 @@ fn key() -> impl Strategy<Value = Key> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    // Large values and long receipt lists make a block's items span several records.
+    // Include large values and long receipt lists, so that a block's changes and receipts are split across several
+    // database records.
     let value = prop_oneof![4 => vec(any::<u8>(), 0..20), 1 => vec(any::<u8>(), 900..2_100)];
     let value = proptest::option::weighted(0.7, value);
     let receipts = prop_oneof![0_u32..4, 60_u32..70];
@@ -129,7 +131,8 @@ fn scan(ledger: &LedgerStore, range: impl RangeBounds<Key>, limit: usize, at: He
     found
 }
 
-/// Scans a whole range by repeated calls, each with the smallest step budget that guarantees progress.
+/// Scans a whole range by calling `visit_at` repeatedly. Each call's work limit, `steps`, is the smallest that still
+/// lets the scan advance.
 fn scan_in_steps(
     ledger: &LedgerStore,
     (mut start, end): (Bound<Key>, Bound<Key>),

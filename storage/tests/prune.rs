@@ -145,7 +145,8 @@ fn compaction_returns_the_space_and_leaves_other_groups_alone() {
     assert_eq!(storage.ledger_db().groups().unwrap(), [GROUP, GroupId(2)]);
 }
 
-/// A read that followed an index entry to deleted data would call the failure handler, which panics here.
+/// A read must not fail when concurrent pruning deletes the data that an index entry points to. A failed read calls the
+/// store's failure handler, which panics in this test.
 #[test]
 fn reads_run_beside_pruning() {
     let dir = tempfile::tempdir().unwrap();

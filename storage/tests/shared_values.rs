@@ -12,8 +12,8 @@ pub(crate) fn put(name: impl std::fmt::Display, value: Vec<u8>) -> Op {
     Op::Put { key: own(name), value }
 }
 
-/// Writes values below and above the minimum size for storage by reference. Some puts are repeated, overwritten or
-/// undone, and one value is contained in another.
+/// The transactions of one block. Some values are short enough to be stored inline, and others are stored by reference.
+/// Some puts are repeated, overwritten or rolled back, and one value is contained in another.
 fn workload(height: Height) -> Vec<Vec<Op>> {
     vec![
         vec![put("hot", noise(height, 3_000)), put(format!("small{height}"), noise(height, 511))],
@@ -62,7 +62,8 @@ fn blocks_and_state_stay_whole_through_a_rewind_and_pruning() {
     let (unsealed, _) = execute(&mut ledger(&store), workload(13));
     store.write_blocks(&[unsealed], &[]).unwrap();
     store.rewind(12).unwrap();
-    // An export needs the receipts of the last transaction lifetime.
+    // Prune only up to height 6. `assert_whole` exports a snapshot, which must include the receipts of the last
+    // `max_tx_lifetime_ms` for replay protection.
     for floor in 1..=6 {
         prune(&store, floor);
         assert_whole(&store, 12);

@@ -51,7 +51,7 @@ pub(crate) fn open(dir: &Path) -> LedgerDb {
     LedgerDb::open(dir, genesis().chain(), options).unwrap()
 }
 
-/// A key whose tag assigns it to group 1.
+/// A key that belongs to group 1, the group under test. The `{b}` prefix determines the key's group.
 pub(crate) fn own(name: impl std::fmt::Display) -> Key {
     Key(format!("{{b}}{name}").into_bytes())
 }
@@ -60,8 +60,9 @@ pub(crate) fn noise(seed: u64, bytes: usize) -> Vec<u8> {
     (0_u32..).flat_map(|n| sha256(&[&seed.to_be_bytes(), &n.to_be_bytes()]).0).take(bytes).collect()
 }
 
-/// Each block writes, deletes and reads keys. Its first transaction is cross-shard and never gets an answer, so the
-/// reserved keys change too, and old seals stay pinned.
+/// The transactions of one block, which write, delete and read keys. The first transaction is cross-shard, and the
+/// other shard never answers it. Because it stays pending, the ledger records it under internal keys, and pruning must
+/// keep its block's seal (the quorum-signed execution result).
 fn workload(height: Height) -> Vec<Vec<Op>> {
     let (put, get) = (|key, seed| Op::Put { key, value: noise(seed, 200) }, |key| Op::Get { key });
     let append = |seed| Op::Append { key: own("list"), item: noise(seed, 100) };
@@ -232,7 +233,8 @@ fn checkpoint(ledger: &Ledger<LedgerStore>) {
 #[test]
 fn a_restart_applies_only_the_changes_after_the_checkpoint() {
     let dir = tempfile::tempdir().unwrap();
-    // Each round ends like a crash, after pages were evicted and freed without a new checkpoint.
+    // Each round saves a checkpoint at height `saved`, then executes up to `tip`, which evicts and frees tree pages. It
+    // then closes the store without saving another checkpoint, as a crash would.
     for (saved, tip) in [(30, 30), (40, 70), (75, 100)] {
         let store = open(dir.path()).ledger(GROUP);
         let mut ledger = ledger(&store);
@@ -264,7 +266,7 @@ fn an_unusable_checkpoint_is_replaced_by_a_rebuild() {
         grow(&mut ledger, 10);
         checkpoint(&ledger);
         grow(&mut ledger, 20);
-        // Closing ends the background writes, which could undo the damage.
+        // Close the store before damaging its files, because a background write could otherwise undo the damage.
         drop((ledger, store));
         let store = open(dir.path()).ledger(GROUP);
         damage(dir.path(), &store);

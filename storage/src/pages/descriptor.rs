@@ -15,7 +15,8 @@ impl Descriptor {
         Descriptor { path, kept: RwLock::default() }
     }
 
-    /// Returns the open descriptor, or else opens a temporary one. An fsync covers writes through any descriptor.
+    /// Returns the open descriptor, or else opens a temporary one. Temporary descriptors are safe for writing, because
+    /// a later fsync flushes all writes to the file, whichever descriptor made them.
     pub(super) fn get(&self) -> io::Result<Arc<File>> {
         match &*self.kept.read().unwrap_or_else(PoisonError::into_inner) {
             Some(file) => Ok(Arc::clone(file)),

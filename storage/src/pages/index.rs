@@ -1,6 +1,6 @@
-//! The index file of a tree checkpoint: a tag, a CRC-32 and the list of pages.
+//! The index file of a state tree checkpoint. It holds a format tag, a CRC-32 and the list of the checkpoint's pages.
 //!
-//! It is a cache. A reader that does not know the tag ignores the file and rebuilds the tree.
+//! The checkpoint is only a cache. A node that does not know the format tag ignores the file and rebuilds the tree.
 
 use crate::error::StorageError;
 use crate::files::{remove_if_present, replace_durably, sync_parent};

@@ -1,6 +1,7 @@
 //! Garbage collection of blob files, a few at a time.
 //!
-//! A blob file mixes groups, so without collection one idle group's blocks would keep the whole file alive.
+//! A blob file holds blocks of several groups, and RocksDB deletes it only when none of them is live. Without garbage
+//! collection, a few unpruned blocks of an idle group would keep the whole file on disk.
 
 use super::Room;
 use crate::database::LedgerDb;
@@ -33,7 +34,8 @@ impl LedgerDb {
         Ok(text.lines().filter_map(BlobFile::parse).collect())
     }
 
-    /// Rewrites a compacted family's blob files without their garbage. Returns false if out of space or interrupted.
+    /// Rewrites a column family's blob files to drop their garbage. The family must have been compacted first. Returns
+    /// false if the disk has too little room or the rewrite is interrupted.
     pub(super) fn collect_blobs(&self, family: &str, room: Room<'_>) -> Result<bool, StorageError> {
         let mut files = self.blob_files(family)?;
         let last = files.iter().rfind(|file| file.garbage_bytes > file.live_bytes / LIVE_PER_GARBAGE);
@@ -48,7 +50,8 @@ impl LedgerDb {
             if count == 0 {
                 return Ok(false);
             }
-            // RocksDB collects this fraction of the files, oldest first, and rounds their number down.
+            // RocksDB collects the oldest `floor(cutoff * files.len())` files. Adding 0.01 keeps a floating-point error
+            // from making that one less than `count`.
             let cutoff = ((count as f64 + 0.01) / files.len() as f64).min(1.0).to_string();
             let collect = |is_on| {
                 [
@@ -62,7 +65,7 @@ impl LedgerDb {
             // would then apply to background compactions.
             collected.and(self.instance.set_options(family, &collect("false")))?;
             files = self.blob_files(family)?;
-            // The compaction failed, or shutdown cancelled it.
+            // If the oldest file still exists, the compaction failed or was cancelled by shutdown.
             if files.first().is_some_and(|file| file.number == oldest) {
                 return Ok(false);
             }

@@ -9,11 +9,13 @@ use std::time::{Duration, Instant};
 
 /// An upper estimate of a table's overhead per entry: lengths, sequence number, index and filter.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
-/// The time to wait for readers to release their snapshots. A backup holds its snapshot for longer.
+/// How long to wait for readers to release their RocksDB snapshots. The wait is bounded because a backup holds its
+/// snapshot for a long time.
 const SNAPSHOT_WAIT: Duration = Duration::from_millis(100);
 
 impl LedgerDb {
-    /// Whether a family's live table data fits in `room`, after the deletions up to sequence number `pruned_at`.
+    /// Whether the tables that a compaction of this column family would write fit in `room`. `pruned_at` is a RocksDB
+    /// sequence number taken after pruning made its deletions.
     pub(super) fn live_tables_fit(
         &self,
         (name, shape): Family,
@@ -31,7 +33,8 @@ impl LedgerDb {
         Ok(live <= room()?)
     }
 
-    /// Whether a reader still sees deleted data, which a compaction would then copy.
+    /// Whether a reader still holds a RocksDB snapshot older than `sequence` after a short wait. Such a snapshot can
+    /// see the pruned data, so a compaction would have to copy that data too.
     fn has_snapshot_before(&self, sequence: u64) -> bool {
         let started = Instant::now();
         while (1..sequence).contains(&self.instance.property("default", "rocksdb.oldest-snapshot-sequence")) {
@@ -43,8 +46,8 @@ impl LedgerDb {
         false
     }
 
-    /// Estimates the pruned bytes in the tables of a family that is ordered by height. They lie before each group's
-    /// first live entry.
+    /// Estimates how many bytes of a column family's tables are pruned data. The keys must be ordered by group and then
+    /// by height, so that a group's pruned data is everything before its first live entry.
     fn bytes_below_floors(&self, name: &str) -> Result<u64, StorageError> {
         let (mut bytes, mut start, mut iterator) = (0, Vec::new(), self.instance.iterate(name, None));
         loop {

@@ -10,7 +10,7 @@ fn open(dir: &tempfile::TempDir) -> LedgerDb {
     LedgerDb::open(dir.path(), ChainId(Hash::ZERO), Options::default()).unwrap()
 }
 
-/// Each value starts with its height, as in the transaction index.
+/// Writes and flushes one entry per height. Each value starts with the height, as the transaction index's values do.
 fn write(db: &LedgerDb, family: &str, group: u32, heights: Range<u64>) {
     for height in heights {
         let value = height.to_be_bytes().repeat(usize::try_from(VALUE / 8).unwrap());

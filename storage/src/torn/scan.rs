@@ -13,7 +13,8 @@ const WHOLE: u8 = 1;
 const FIRST: u8 = 2;
 const MIDDLE: u8 = 3;
 const LAST: u8 = 4;
-/// Kinds that only recycled logs have. No instance recycles its logs.
+/// The fragment kinds that RocksDB writes only when it reuses old log files. Witan never enables that option, so these
+/// kinds indicate damage.
 const RECYCLED_KINDS: [u8; 6] = [5, 6, 7, 8, 11, 131];
 /// The smallest unit that a disk writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
@@ -22,7 +23,7 @@ const SECTOR_BYTES: usize = 512;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum End {
     Complete,
-    /// The last record is incomplete, as a crash can leave it.
+    /// The last record was only partly written, which a crash can cause.
     Torn(usize),
     /// The record has damage that a crash cannot cause.
     Damaged(usize),
@@ -62,7 +63,8 @@ impl Header {
         self.is_well_formed() && covered.is_some_and(|covered| crc32c::crc32c(covered) == self.checksum)
     }
 
-    /// The sequence numbers of the write batch that starts here; `None` for a continuation or a too short fragment.
+    /// The sequence numbers of the write batch that starts in this fragment. Returns `None` if the fragment does not
+    /// start a record, or is too short to hold the batch's header.
     fn sequences(self, log: &[u8]) -> Option<Range<u64>> {
         let payload = log.get(self.at + HEADER_BYTES..self.end().min(log.len()))?;
         let (first, rest) = payload.split_first_chunk().filter(|_| self.starts_record())?;
@@ -113,8 +115,8 @@ fn after_padding(at: usize) -> usize {
     if block_end - at < HEADER_BYTES { block_end } else { at }
 }
 
-/// Whether the file ends inside the fragment at `at`. If the checksum matches a shorter payload, the fragment is whole
-/// and its length is damaged.
+/// Whether the file ends inside the fragment at `at`. A damaged length field can also point past the end of the file.
+/// In that case the checksum matches a shorter payload, and this function returns false.
 fn is_truncated(log: &[u8], at: usize) -> bool {
     let Some(header) = Header::read(log, at) else { return true };
     let covered = log.get(at + HEADER_BYTES - 1..).unwrap_or_default();
@@ -125,7 +127,8 @@ fn is_truncated(log: &[u8], at: usize) -> bool {
     header.is_well_formed() && header.end() > log.len() && !checksums.any(|it| it == header.checksum)
 }
 
-/// Whether any sector of the fragment at `at` is all zeros, ignoring bytes before the fragment.
+/// Whether the fragment at `at` overlaps a disk sector that reads as all zeros. In the first sector, only the bytes
+/// from `at` onward are checked, because the earlier bytes belong to the previous record.
 fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     let end =
         Header::read(log, at).filter(|header| header.is_well_formed()).map_or(at + HEADER_BYTES, Header::end);
@@ -135,13 +138,15 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     })
 }
 
-/// Whether another record starts after `at`, which proves that the record at `at` was synced. `next` is the sequence
-/// number that follows the last write batch whose first fragment is intact.
+/// Whether another record starts after the bad fragment at `at`. Each write is synced before the next begins, so a
+/// later record proves that the bad record is damaged rather than torn.
 ///
-/// A user's value may look like a record, and must not make a torn write look like damage. A candidate record inside
-/// the bad record's claimed payload therefore counts only if its sequence numbers directly follow the bad record's. A
-/// candidate elsewhere may start above `next`, because records in between may be lost, but by at most
-/// `candidate offset - at + BLOCK_BYTES`.
+/// A user's value may contain bytes that look like a record, so each candidate record must also have a plausible first
+/// sequence number. If the candidate lies inside the bad record's payload, as the fragment headers delimit it, that
+/// number must directly follow the bad record's sequence numbers.
+///
+/// Any other candidate is compared with `next`, the next sequence number expected after the intact fragments. Records
+/// in between may be lost, so the candidate's number may exceed `next` by up to `candidate offset - at + BLOCK_BYTES`.
 fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
     let well_formed = |at| Header::read(log, at).filter(|header| header.is_well_formed());
     let after_bad =
@@ -158,7 +163,8 @@ fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
             let skipped = sequences.start.checked_sub(next);
             skipped.is_some_and(|skipped| skipped <= (header.at - at + BLOCK_BYTES) as u64)
         }),
-        // This fragment is too short to hold sequence numbers, so it can be real only if a block boundary cut it off.
+        // The candidate is too short to hold sequence numbers. A real record starts with such a short fragment only
+        // when the record is split at the end of a block.
         None => !is_in_payload(header.at) && header.end().is_multiple_of(BLOCK_BYTES),
     };
     let headers = (at + 1..log.len()).filter_map(|at| Header::read(log, at));
