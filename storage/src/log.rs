@@ -74,8 +74,8 @@ impl LogBatch {
         self.evidence.extend(evidence);
     }
 
-    /// Whether the batch adds any data. A batch that only deletes can wait for the next commit, which saves an fsync:
-    /// its deletions can safely be repeated after a crash.
+    /// Whether the batch adds any data. If it only deletes, the caller can save an fsync by deferring it to the next
+    /// commit. A crash may then lose the deletions, which is harmless because they can be repeated.
     pub fn adds(&self) -> bool {
         !self.appends.is_empty() || !self.batches.is_empty() || !self.evidence.is_empty()
     }
@@ -110,8 +110,8 @@ impl ConsensusLog {
         let values = writes.batches.iter().map(|(_, held)| held).chain(records);
         let added: usize = values.map(|value| RECORD_KEY_BYTES + value.len()).sum();
         let mut batch = WriteBatch::with_capacity_bytes(added + SPARE_BYTES);
-        // The lock is held through the write, and the floors (where each log's next truncation starts) change only if
-        // the write succeeds.
+        // A floor is the sequence number at which a log's next truncation starts. Update a copy of the floors, so that
+        // a failed write leaves them unchanged. The lock is held until the copy is stored back.
         let mut stored_floors = self.floors.lock().unwrap_or_else(PoisonError::into_inner);
         let mut floors = stored_floors.clone();
         evidence::put(&self.instance, &mut batch, writes.evidence)?;
@@ -141,8 +141,9 @@ impl ConsensusLog {
         Ok(())
     }
 
-    /// Raises the log's format to allow records with blank signatures. This locks out older releases, which would send
-    /// and count such signatures. Call it before any commit.
+    /// Raises the log's format version to allow records with blank signatures, which a node writes if it uses a remote
+    /// signer. Older releases then refuse to open the log. They would otherwise send the blank signatures and count
+    /// them as valid. Call this before any commit.
     ///
     /// # Errors
     /// If the disk fails.
@@ -162,7 +163,8 @@ impl ConsensusLog {
         Ok(records)
     }
 
-    /// Like [`ConsensusLog::load`], but ignores the records below `first` and any gap before the first returned record.
+    /// Like [`ConsensusLog::load`], but returns only the records with sequence number `first` or higher. Only the
+    /// returned records must be consecutive, and they may start above `first`.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt, or a record between the returned ones is missing.
@@ -191,8 +193,8 @@ impl ConsensusLog {
         Ok(found)
     }
 
-    /// The height up to which the ledger was durable when the epoch's log was last truncated, or 0 if it never was. A
-    /// ledger that ends below this height has lost blocks that the log cannot replay.
+    /// The ledger's durable height at the last truncation of the epoch's log, or 0 if the log was never truncated. A
+    /// ledger that ends below this height has lost blocks, and the log no longer has the records to replay them.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt.

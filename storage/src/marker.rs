@@ -12,10 +12,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use witan_types::{Epoch, GroupId, Hash};
 
-/// The folder of the markers in the node's home.
+/// The folder in the node's home directory that holds the signing markers.
 pub const MARKER_FOLDER: &str = "signed";
-/// The prefix of the line with the consensus log's sequence number. Markers of the first release, and those made by
-/// hand, have no such line.
+/// Starts the marker's line that says which sequence number the consensus log has reached. The line is absent if the
+/// marker was written by the first release or by hand.
 const RECORDED: &str = "recorded ";
 /// Starts the optional line with the highest epoch that the validator has entered.
 const HIGHEST: &str = "highest epoch ";
@@ -58,8 +58,13 @@ pub fn highest_epoch(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option
     Ok(read_number(&marker_path(home, group, epoch), HIGHEST)?.filter(|number| *number > 0).map(Epoch))
 }
 
-/// Notes in an existing marker the highest epoch that the validator has entered, so that an epoch imposed by operators
-/// does not reuse that number. Like [`note_recorded`], it writes in place and does not sync.
+/// Stores `highest`, the highest epoch that the validator has entered, in the existing marker file for `group` and
+/// `epoch`.
+///
+/// When operators force a group into a new epoch, they must pick an unused epoch number. The marker lets the validator
+/// report its highest epoch even if its consensus log is lost.
+///
+/// Like [`note_recorded`], this function writes in place and does not sync.
 ///
 /// # Errors
 /// If there is no marker, or the disk fails.
@@ -79,8 +84,9 @@ fn foundings_path(home: &Path, group: GroupId) -> PathBuf {
     home.join(MARKER_FOLDER).join(format!("group-{group}-foundings"))
 }
 
-/// The shard founding hashes that [`mark_founding`] has stored. A damaged file yields an empty list, which means that
-/// the marker applies to any shard with this group ID.
+/// The hashes that [`mark_founding`] has stored. Each identifies a shard to which the group's signing marker applies.
+/// An empty list means that the marker applies to every shard with this group ID. A missing or damaged file yields an
+/// empty list.
 ///
 /// # Errors
 /// If the disk cannot be read.
@@ -93,8 +99,9 @@ pub fn foundings(home: &Path, group: GroupId) -> Result<Vec<Hash>, StorageError>
     Ok(String::from_utf8_lossy(&text).lines().map(str::parse).collect::<Result<_, _>>().unwrap_or_default())
 }
 
-/// Durably records that the group's marker applies to the shard with this founding hash. The hash distinguishes shards
-/// with the same group ID, which can be reused after operators impose a recovery epoch.
+/// Durably records that the group's signing marker applies to the shard identified by `founding`, a hash of the shard's
+/// initial configuration. The group ID alone is ambiguous: after operators force a new epoch to recover the network, a
+/// different shard can be created with the same ID.
 ///
 /// # Errors
 /// If the disk cannot be read, or the write fails while other hashes are already stored. The marker then may not cover
@@ -108,14 +115,14 @@ pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), 
     let lines: Vec<String> = known.iter().chain([&founding]).map(|hash| format!("{hash}\n")).collect();
     match fs::create_dir_all(&folder).and_then(|()| write_durably(&folder, &path, |_| lines.concat())) {
         Err(error) if !known.is_empty() => Err(StorageError::from_io(&error, &path)),
-        // If no hash was stored before, a failed write (as in a read-only directory) is harmless: a marker without
-        // hashes applies to any shard.
+        // If no hash was stored before, a failed write (as in a read-only directory) is harmless. Without stored
+        // hashes, the signing marker applies to every shard with this group ID, including this shard.
         _ => Ok(()),
     }
 }
 
-/// The highest-epoch line. It is written at a fixed offset, so it needs a leading newline to start a line of its own if
-/// the marker's text is shorter than usual.
+/// Formats the marker's line for the highest epoch. The line is written at a fixed offset, so in an unusually short
+/// marker it follows a run of zero bytes. The leading newline separates the line from those bytes.
 fn highest_text(highest: Epoch) -> String {
     format!("\n{HIGHEST}{:<20}\n", highest.0)
 }
@@ -159,8 +166,9 @@ pub fn mark_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Res
         .map_err(|error| StorageError::from_io(&error, &path))
 }
 
-/// Atomically and durably writes a small file in `folder`, by renaming a temporary file. `text` receives the open file,
-/// so the contents can depend on metadata that survives the rename, such as the creation time.
+/// Atomically and durably writes a small file in `folder`, by renaming a temporary file to `path`. The callback `text`
+/// produces the contents. It receives the temporary file, so it can include metadata that the rename preserves, such as
+/// the creation time.
 pub(crate) fn write_durably(
     folder: &Path,
     path: &Path,

@@ -30,8 +30,8 @@ const RANDOM_BUFFER_BYTES: usize = 512 * 1024;
 const RANDOM_BUFFERS_PER_FLUSH: i32 = 4;
 /// The maximum number of random-order write buffers per family, including those that await a flush.
 const MAX_RANDOM_BUFFERS: i32 = 10;
-/// The size of a consensus log write buffer, of which a family has at most two. A buffer lasts for seconds under full
-/// load, so most of its records are deleted before the flush.
+/// The size of a write buffer of the consensus log. Each column family has at most two buffers. Even under full load a
+/// buffer takes seconds to fill, so most of its records are already deleted when it is flushed.
 const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
 /// A consensus log write buffer is flushed once it holds this many range tombstones, even during WAL replay. Logs
 /// written by the first release have overlapping tombstones, and flushing n of those takes about 60 * n^2 bytes of
@@ -64,14 +64,14 @@ const RANDOM_MERGE_TRIGGER: i32 = 16;
 const MIN_MERGE_WIDTH: i32 = 4;
 /// An older run joins a compaction if `run size <= total size of the selected runs * (1 + SIZE_RATIO_PERCENT / 100)`.
 const SIZE_RATIO_PERCENT: i32 = 50;
-/// Writes are throttled at a compaction backlog of this many files, which is a minute of full load.
+/// Writes are throttled once this many files await compaction. Full load produces that many in a minute.
 pub(crate) const SLOW_AT_FILES: i32 = 64;
 /// Writes stop at a backlog of this many files, until compaction catches up.
 pub(crate) const STOP_AT_FILES: i32 = 96;
 /// Files are synced incrementally in steps of this size, so that a flush does not stall the log's fsyncs.
 const BYTES_PER_SYNC: u64 = 1024 * 1024;
-/// The output buffer of each file being written. RocksDB's default grows to a megabyte per new file, and allocating
-/// that memory costs more than the writes that it saves.
+/// The size of the output buffer of each file being written. By default, RocksDB grows this buffer to a megabyte for
+/// every new file. A smaller buffer needs more write calls, but they cost less than that allocation.
 const FILE_BUFFER_BYTES: u64 = 64 * 1024;
 const INFO_LOG_BYTES: usize = 1024 * 1024;
 const INFO_LOGS: usize = 2;
@@ -122,7 +122,7 @@ pub fn start_background_threads() {
     }
 }
 
-/// The settings of universal compaction that apply while the disk has room.
+/// A column family's normal settings for universal compaction. They apply unless disk space is low.
 #[derive(Clone, Copy)]
 pub(crate) struct Merging {
     /// The number of sorted runs at which merging starts.
@@ -135,7 +135,7 @@ impl Shape {
     /// The universal compaction settings, or `None` if this shape uses leveled compaction.
     pub(crate) fn merging(self) -> Option<Merging> {
         match self {
-            // The width and the ratio are RocksDB's defaults.
+            // These values of `min_width` and `size_ratio` are RocksDB's defaults.
             Shape::Sequence => {
                 Some(Merging { trigger: SEQUENCE_MERGE_TRIGGER as usize, min_width: 2, size_ratio: 1 })
             }
@@ -235,8 +235,8 @@ pub(crate) fn families(
     let descriptor = |(name, shape): &Family| {
         let mut options = family(*shape, cache);
         options.set_disable_auto_compactions(disables_compaction);
-        // Pruning copies values into the history index, and later replaces many of them. Blob files allow that space to
-        // be reclaimed a few files at a time.
+        // Pruning copies values into the history index, and later pruning makes many of those copies obsolete. With the
+        // values in blob files, their space can be reclaimed a few files at a time.
         if *name == HISTORY {
             enable_blob_files(&mut options, cache);
         }
@@ -322,8 +322,8 @@ fn flush_several_buffers(options: &mut rocksdb::Options) {
     options.set_max_write_buffer_number(MAX_RANDOM_BUFFERS);
 }
 
-/// Starts each memtable insert's search at the previous insert of the same group (the 4-byte key prefix). This is
-/// faster because a block's entries are written in key order.
+/// Enables memtable insert hints: RocksDB remembers the last insert position for each group (the 4-byte key prefix),
+/// and searches from there on the next insert. A block's entries are written in key order, so that search is short.
 fn with_insert_hints() -> rocksdb::Options {
     with_option("memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4")
 }
@@ -333,8 +333,9 @@ fn with_option(option: &str) -> rocksdb::Options {
     rocksdb::Options::default().get_options_from_string(option).expect("RocksDB supports the option")
 }
 
-/// Stores large values in blob files, so that compaction rewrites only their keys. Every flush spans the key ranges of
-/// several groups, so compaction would otherwise rewrite all older blocks.
+/// Stores large values in blob files, so that compaction rewrites only their keys. Each flushed file holds keys of
+/// several groups, so its key range overlaps the older files. Without blob files, compacting these overlapping files
+/// would rewrite all older blocks.
 fn enable_blob_files(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_enable_blob_files(true);
     options.set_min_blob_size(MIN_BLOB_BYTES);
@@ -342,8 +343,9 @@ fn enable_blob_files(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_blob_cache(cache);
 }
 
-/// Keeps large values out of blob files until their first compaction. Otherwise every flush would create a permanent
-/// blob file. The `rocksdb` crate can set this option only on an open instance.
+/// Makes flushes leave large values in table files, so that only compactions create blob files. Otherwise every flush
+/// would add a blob file that is never merged with others. The `rocksdb` crate can set this option only on an open
+/// instance.
 pub(crate) fn defer_blob_files(db: &DB, families: &[Family]) -> Result<(), rocksdb::Error> {
     let of_sequences = families.iter().filter(|(_, shape)| *shape == Shape::Sequence);
     of_sequences

@@ -98,12 +98,12 @@ impl LedgerStore {
         keys::decode_history(version).ok_or_else(|| self.instance.malformed("history key"))
     }
 
-    /// Calls `visit` for each key in `range` with its entry after the block at `at`, in ascending order, until `visit`
-    /// breaks. Breaking lets a caller limit a page by its size in bytes.
+    /// Calls `visit` with each key in `range` and the entry that the key had after the block at height `at`. Keys are
+    /// visited in ascending order until `visit` breaks, which lets a caller limit a page by its size in bytes.
     ///
-    /// The scan may skip any number of keys that did not exist at that height, so `steps` bounds its work. Each history
-    /// entry examined costs one step, and each key at most three. If the steps run out, returns the key at which to
-    /// resume. A budget of 2 or more steps always advances past the first key.
+    /// The scan may have to pass over any number of keys that did not exist at that height, so it has a work budget,
+    /// `steps`. Examining a row of the history index costs one step, and a key needs at most three steps. If the budget
+    /// runs out, returns the key at which to resume. A budget of 2 or more always advances past the first key.
     pub fn visit_at(
         &self,
         range: impl RangeBounds<Key>,
@@ -114,7 +114,8 @@ impl LedgerStore {
         self.or_report(self.snapshot().try_visit_at(range, at, steps, visit))
     }
 
-    /// Like [`LedgerStore::visit_at`], in descending order. Each key costs three steps.
+    /// Like [`LedgerStore::visit_at`], but in descending key order. Each key examined subtracts 3 from the work budget
+    /// `steps`.
     pub fn visit_back_at(
         &self,
         range: impl RangeBounds<Key>,
@@ -188,7 +189,8 @@ impl LedgerSnapshot<'_> {
         self.store.instance.finish(&iterator)
     }
 
-    /// Resolves a history index entry to its height and the key's entry after that block.
+    /// Reads one version of a state key, given the key (`version`) and value (`location`) of a row in the history
+    /// index. Returns the height of the change and the resulting entry, which is `None` for a deletion.
     pub(super) fn read_version(
         &self,
         version: &[u8],
@@ -200,8 +202,8 @@ impl LedgerSnapshot<'_> {
 
     fn read_update(&self, version: &[u8], location: &[u8]) -> Result<(Key, Height, KeyUpdate), StorageError> {
         let (key, height) = self.store.decode_history(version)?;
-        // The index value is a location or an inline entry. Length tells them apart: an entry includes its version, so
-        // it is always longer than a location.
+        // The history index stores either the location of a change or the entry itself. The two differ in length: an
+        // encoded entry includes its version, so it is always longer than a location.
         let Some(location) = ItemLocation::decode(location) else {
             return Ok((key, height, KeyUpdate::Full(self.store.decode("entry", location)?)));
         };
@@ -256,7 +258,8 @@ impl LedgerSnapshot<'_> {
     ) -> Result<Option<Key>, StorageError> {
         let group = self.store.group;
         let mut iterator = self.iterate_back(HISTORY, keys::scan_start(group, range.start_bound()));
-        // `seek_for_prev` is inclusive, but the exclusive bound is safe to pass: it never equals a stored key.
+        // `end` is exclusive, while `seek_for_prev` includes its target. The difference does not matter, because `end`
+        // never equals a stored key.
         match keys::scan_end(group, range.end_bound()) {
             Some(end) => iterator.seek_for_prev(end),
             None => iterator.seek_to_last(),

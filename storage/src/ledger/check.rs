@@ -9,8 +9,9 @@ use witan_types::{GroupId, Height};
 /// The number of newest blocks to check. Only blocks written shortly before a crash can be missing.
 const CHECKED_BLOCKS: Height = 4096;
 
-/// Fails if a recent block is missing, because the state would lack its changes. A gap means that the write-ahead log
-/// lost a write in its middle, as when a disk persists pages out of order.
+/// Fails if one of a group's recent blocks is missing, because the state would then lack that block's changes. This
+/// happens if RocksDB's write-ahead log loses a write but keeps later ones, for example because the disk persisted
+/// pages out of order.
 pub(crate) fn refuse_gaps(instance: &Instance) -> Result<(), StorageError> {
     tips(instance)?.into_iter().try_for_each(|(group, tip)| refuse_gaps_of(instance, group, tip))
 }
@@ -27,7 +28,7 @@ pub(crate) fn installing(instance: &Instance) -> Result<Vec<GroupId>, StorageErr
     Ok(by_group(instance, INSTALLING)?.into_iter().map(|(group, _)| group).collect())
 }
 
-/// Each group's value of the metadata with this prefix.
+/// Reads every metadata key that consists of `prefix` and a group ID, and returns each group with its value.
 fn by_group(instance: &Instance, prefix: &[u8]) -> Result<Vec<(GroupId, Vec<u8>)>, StorageError> {
     let mut found = Vec::new();
     let mut iterator = instance.iterate("default", None);

@@ -12,14 +12,16 @@ impl LedgerStore {
         self.trees.pages(self.instance.dir(), self.group)
     }
 
-    /// Returns the page file, with its descriptor open and its background thread running.
+    /// Returns the file that stores the state tree's pages, after ensuring that it is open and that its background
+    /// thread is running.
     pub(super) fn active_pages(&self) -> Result<Arc<PageFile>, StorageError> {
         let pages = self.pages()?;
         pages.activate()?;
         Ok(pages)
     }
 
-    /// Releases the page file's descriptor and thread until the group is opened again. The tree stays usable.
+    /// Closes the file that stores the state tree's pages and stops its background thread, until the group is opened
+    /// again. The tree stays usable.
     pub fn suspend_tree(&self) {
         self.or_report(self.pages().map(|pages| pages.suspend()));
     }
@@ -36,8 +38,10 @@ impl LedgerStore {
     }
 
     /// Saves `tree`, which must be backed by this store's page file, as the checkpoint at `height`. Only changed pages
-    /// are written. Returns false, and keeps the previous checkpoint, if the block at `height` is not written yet or is
-    /// pruned.
+    /// are written.
+    ///
+    /// Returns false, and keeps the previous checkpoint, if a restart could not replay from `height`: either that block
+    /// is not written yet, or the changes of a later block are already pruned.
     ///
     /// # Errors
     /// If the disk fails. The previous checkpoint stays usable.
@@ -63,8 +67,8 @@ impl LedgerStore {
         self.pages()?.verify()
     }
 
-    /// Returns a builder that adds entries to the tree `empty`. The builder writes every page to disk instead of
-    /// keeping it in memory.
+    /// Returns a builder that fills an empty state tree with entries. The builder writes every page of the tree to disk
+    /// instead of keeping it in memory.
     ///
     /// # Errors
     /// If the page file cannot be opened.

@@ -21,7 +21,8 @@ pub(super) const TAG: [u8; 4] = [0xFE, 0xFF, 0xFF, 0xFF];
 /// signature. Any other number is the index of the change that holds the omitted value.
 const END: u32 = u32::MAX;
 const SIGNATURE: u32 = u32::MAX - 1;
-/// Shorter values stay inline, because a hole would save no space.
+/// The minimum size of a value that is omitted from the stored block. Replacing a shorter value with a reference would
+/// save no space.
 const MIN_VALUE_BYTES: usize = 16;
 const NUMBER_BYTES: usize = size_of::<u32>();
 
@@ -29,8 +30,9 @@ fn number(count: usize) -> [u8; NUMBER_BYTES] {
     u32::try_from(count).expect("a block is far below 4 GiB").to_le_bytes()
 }
 
-/// A writer that splits a block's encoding into pieces, omitting the slices in `holes`. Slices are matched by address,
-/// because borsh writes byte strings without copying them. An unmatched slice simply stays in the encoding.
+/// A writer that splits a block's encoding into pieces, omitting the slices in `holes`. Borsh passes byte strings to
+/// the writer without copying them, so the writer recognizes a slice by its memory address. A slice that is not
+/// recognized stays in the encoding, which is harmless.
 struct Splitter<'a, I: Iterator<Item = (&'a [u8], u32)>> {
     holes: Peekable<I>,
     pieces: Vec<u8>,
@@ -81,7 +83,8 @@ impl<'a, I: Iterator<Item = (&'a [u8], u32)>> io::Write for Splitter<'a, I> {
 
 /// The stored form of a block.
 pub(super) fn encode(commit: &BlockCommit) -> Vec<u8> {
-    // Reserved keys come first, and are not among the stored changes.
+    // Skip the reserved keys (the ledger's internal records), which sort first. The block's stored changes exclude
+    // them, and the indexes computed below must match the stored changes.
     let changes = commit.changes.split_at(commit.changes.partition_point(|(key, _)| key.is_reserved())).1;
     let index_of = |key: &Key, value: &Vec<u8>| {
         let index = changes.binary_search_by(|(changed, _)| changed.cmp(key)).ok()?;
@@ -143,7 +146,8 @@ impl LedgerSnapshot<'_> {
         let signatures = take_counted(&mut stored).ok_or_else(|| store.instance.malformed("block"))?;
         self.visit_items(CHANGES, height, |mut item| {
             take_counted(&mut item).ok_or_else(|| store.instance.malformed("change"))?;
-            // A list delta does not decode as an entry. That is harmless, because `encode` never omits a list.
+            // A change that stores only a list's appended items fails to decode here, and yields `None`. Its value is
+            // never needed, because `encode` omits only byte strings from a block.
             values.push(match borsh::from_slice(item) {
                 Ok(Some(Entry { value: Value::Bytes(bytes), .. })) => Some(bytes),
                 _ => None,

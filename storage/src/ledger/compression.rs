@@ -6,7 +6,8 @@ use lz4_flex::block::{CompressTable, compress_into_with_table, get_maximum_outpu
 const MIN_SAVING_PARTS: usize = 8;
 /// The number of records stored uncompressed after a record that compressed poorly.
 const SKIPPED_RECORDS: u32 = 7;
-/// LZ4 signals that another length byte follows with 15 in a token's literal length, and with 255 in an extension byte.
+/// LZ4 encodes a literal length as 4 bits of a token, followed by optional extension bytes. In each of these fields,
+/// the maximum value means that another extension byte follows.
 const MORE_IN_TOKEN: u8 = 15;
 const MORE_IN_BYTE: u8 = 255;
 

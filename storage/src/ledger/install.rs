@@ -29,7 +29,7 @@ use witan_types::{Height, Key, Wire as _};
 /// Entries are sorted in runs of about this much memory, and each run becomes one table file per column family. That
 /// bypasses the write-ahead log and the memtables.
 const RUN_BYTES: usize = 64 * 1024 * 1024;
-/// The memory of a buffered entry beyond its key and encoding.
+/// The bytes of memory that a buffered entry uses in addition to its key and its encoded value.
 const ENTRY_OVERHEAD: usize = 80;
 
 /// Writes the parts of one snapshot.
@@ -51,8 +51,8 @@ impl LedgerStore {
     pub fn begin_install(&self, rules: &Rules, head: Head) -> Result<Installer<'_>, StorageError> {
         let floors = self.trees.lock_floors();
         let mut batch = self.deletion()?;
-        // Raise the floor (the lowest unpruned height) in the same batch. Readers check it after reading, so a read
-        // that races with the deletion reports "pruned".
+        // Raise the floor (the lowest unpruned height) atomically with the deletion. Readers check the floor after each
+        // read, so a read that races with the deletion reports "pruned" instead of "not found".
         batch.put(self.meta_key(FLOOR), head.block.block.header.height.to_be_bytes());
         batch.put(self.meta_key(INSTALLING), []);
         let is_later = head.block.block.header.epoch > witan_types::Epoch(1)
@@ -92,8 +92,8 @@ impl LedgerStore {
         Ok(())
     }
 
-    /// Deletes the tree checkpoint, and returns a batch that deletes the rest of the group's data. Only the consensus
-    /// log positions from [`LedgerStore::note_recorded`] are kept.
+    /// Deletes the state tree's checkpoint, and returns a batch that deletes the rest of the group's data. The batch
+    /// keeps only the notes of how far the consensus log has reached (see [`LedgerStore::note_recorded`]).
     fn deletion(&self) -> Result<WriteBatch, StorageError> {
         self.pages()?.discard()?;
         self.instance.floors().set(self.group, 0);
@@ -163,7 +163,8 @@ impl Installer<'_> {
         self.tree.add(&entries)?;
         for (key, entry) in entries {
             self.run_bytes += key.0.len() + entry.size() + ENTRY_OVERHEAD;
-            // Cap the height: an entry that was moved here from another shard carries a height of that shard's chain.
+            // An entry that was moved here from another shard has a height from that shard's chain, which may be ahead
+            // of this chain. Cap the height at the snapshot's height.
             let height = entry.version.height().min(self.head.block.block.header.height);
             self.run.push((key, height, entry.encode()));
         }
@@ -180,8 +181,8 @@ impl Installer<'_> {
         let versions = run.iter().filter(|(key, ..)| !key.is_reserved());
         let history =
             versions.map(|(key, height, entry)| (keys::history(store.group, key, *height), entry.as_slice()));
-        // Skip empty tables, which RocksDB refuses. The history table holds only user keys. Those sort after reserved
-        // keys, so the run has user keys exactly if its last key is one.
+        // RocksDB refuses an empty table file, so write the state table only if the run has keys, and the history table
+        // only if it has user keys. User keys sort after all others, so checking the last key is enough.
         let has_versions = run.last().map(|(key, ..)| !key.is_reserved());
         has_versions
             .map_or(Ok(()), |_| store.ingest((STATE, Shape::State), state))

@@ -13,7 +13,8 @@ use witan_types::{GroupId, Height};
 const RECORD_BYTES: usize = 4 * 1024;
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-/// An item's location in its block: the index of its record's first item, and its own index within that record.
+/// Locates an item, such as a receipt or a change, in a block. Consecutive items share one database record. `first`
+/// identifies the record by the block-wide index of its first item, and `nth` is the position within the record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ItemLocation {
     first: u32,

@@ -48,8 +48,8 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Returns a function that reads reserved keys as they were after the block at `height`. That block must be among
-    /// the last [`STATE_WINDOW`] blocks.
+    /// Returns a function that reads reserved keys (the ledger's internal records) as they were after the block at
+    /// `height`. That block must be among the last [`STATE_WINDOW`] blocks.
     pub fn records_at(&self, height: Height) -> impl Fn(&Key) -> Option<Entry> {
         let replaced = self.store.or_report(self.replaced_records(height));
         move |key| replaced.get(key).cloned().unwrap_or_else(|| self.store.or_report(self.read_entry(key)))

@@ -1,7 +1,8 @@
 //! Pruning deletes a group's oldest blocks. The floor is the lowest height that is still retained.
 //!
-//! The history index points into each block's changes, even for a key's latest value. Before those changes are
-//! deleted, the value that each key had at the floor is therefore copied into the index.
+//! The history index normally stores no values. It points into the changes of the block that wrote each value, even if
+//! the value is still current. Pruning deletes those changes, so it copies each key's newest value below the floor into
+//! the index itself.
 
 use super::list_deltas::KeyUpdate;
 use super::{
@@ -17,7 +18,7 @@ use witan_ledger::snapshot::{STATE_WINDOW, pinned_by};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
 
-/// Limits of one pruning step, which ends with the block that reaches any of them.
+/// Limits on the work of one pruning step. A step deletes whole blocks, and stops once it has reached any limit.
 const STEP_BLOCKS: u64 = 1_024;
 const STEP_CHANGES: usize = 20_000;
 const STEP_BYTES: usize = 4 * 1024 * 1024;
@@ -38,7 +39,8 @@ impl LedgerStore {
         let snapshot = self.snapshot();
         let (old, oldest) = (snapshot.read_floor()?, snapshot.read_oldest_receipts()?);
         if target <= old {
-            // The stored floor was synced when it was written, so the compaction filters may use it.
+            // There is nothing to prune, but still tell the compaction filters below which height they may drop data.
+            // This is safe because the stored height is already durable: it was synced when it was written.
             self.instance.floors().set(self.group, snapshot.read_tip()?.map_or(0, |_| oldest));
             return Ok(old);
         }
@@ -54,7 +56,8 @@ impl LedgerStore {
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
-        // A snapshot of the state at height `sealed` needs every seal that this state pins (exempts from pruning). Keep
+        // Some state records pin a seal (a block's quorum-signed execution result), which exempts the seal from
+        // pruning. A snapshot exported at height `sealed` needs all seals that were pinned at that height. So keep
         // those seals too, even if a later block has unpinned them.
         let released = snapshot.replaced_records(sealed)?;
         let released = released.iter().filter_map(|(key, entry)| pinned_by(key, entry.as_ref()?));
@@ -112,8 +115,8 @@ impl LedgerSnapshot<'_> {
         Ok((floor, changed))
     }
 
-    /// Collapses a key's versions below `floor` into the newest of them, whose entry is stored inline in the history
-    /// index. If that version is a deletion, none is kept.
+    /// Deletes all but the newest of a key's versions below height `floor`. The newest version's block is being pruned,
+    /// so its entry is copied into the history index. If that version is a deletion, it is removed too.
     fn collapse_history(
         &self,
         batch: &mut WriteBatch,
@@ -136,7 +139,8 @@ impl LedgerSnapshot<'_> {
                 Some(entry) => batch.put_cf(history, version, entry.encode()),
                 None => batch.delete_cf(history, version),
             }
-            // An inline entry is always the oldest version. Stopping here avoids scanning the tombstones after it.
+            // A value longer than a location is an entry stored in the index itself, which is always the key's oldest
+            // version. Stop here, because advancing would scan the tombstones of versions pruned earlier.
             if value.len() > super::items::ItemLocation::BYTES {
                 return Ok(());
             }

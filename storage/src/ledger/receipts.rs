@@ -22,19 +22,20 @@ use witan_types::{Account, Height, Key, PublicKey, TxId};
 /// The minimum size of an entry that a receipt stores by reference. Copying a smaller entry costs less than a lookup.
 const MIN_REFERENCED_BYTES: usize = 128;
 
-/// The location of a value that was read.
+/// Says where to find a value that a transaction read, so that its stored receipt need not copy the value.
 #[derive(Clone, Copy, BorshSerialize, BorshDeserialize)]
 enum Reference {
     /// The key's entry before the block.
     Before,
-    /// A prefix of the key's list after the block. Used when the same block appended more items after the read.
+    /// The first `items` items of the list that the key holds after the block. Used when a transaction read the list
+    /// and the same block then appended to it.
     ListPrefix { items: u32, version: Version },
     /// The key's entry after the block.
     After,
 }
 
-/// A stored receipt with its signer. Entries stored by reference are omitted from `receipt`, and listed in `references`
-/// by the index of the read.
+/// A stored receipt with its signer. Large values that the transaction read may be omitted from `receipt`. For each
+/// omitted value, `references` has the index of the read and says where to find the value.
 pub(super) struct StoredReceipt {
     pub(super) signer: Account,
     pub(super) receipt: Receipt,
@@ -174,7 +175,8 @@ fn written_by(commit: &BlockCommit, key: &Key, entry: &Entry) -> Option<Referenc
     let after = commit.changes.get(at)?.1.as_ref()?;
     match (&entry.value, &after.value) {
         _ if after == entry => Some(Reference::After),
-        // Resolving the reference decodes the whole list, so the list must not be much larger than the prefix.
+        // To recover the prefix that the transaction read, a reader must decode the whole list. So use a reference only
+        // if the list is not much larger than the prefix.
         (Value::List(read), Value::List(items))
             if items.starts_with(read)
                 && items.len() <= 2 * read.len()

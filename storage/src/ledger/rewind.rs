@@ -1,5 +1,6 @@
-//! Rolls a ledger back when operators impose a new epoch that drops the newest blocks. Only unsealed blocks can be
-//! dropped: those for which the ledger has no quorum-signed execution result yet.
+//! Rolls a ledger back to an earlier height. This is needed when operators force a group into a new epoch that discards
+//! its newest blocks. A block cannot be discarded once it is sealed, that is, once the ledger holds a quorum-signed
+//! execution result for it.
 
 use super::{
     ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP,
@@ -75,7 +76,8 @@ impl LedgerSnapshot<'_> {
         store.delete_undo(batch, dropped)
     }
 
-    /// Removes the blocks above `height` from the account index. This needs a scan, because receipts omit recipients.
+    /// Deletes the account index entries of the blocks above `height`. Stored receipts do not name their recipients, so
+    /// the entries can be found only by scanning the group's whole index.
     fn unlist_above(&self, batch: &mut WriteBatch, height: Height) -> Result<(), StorageError> {
         let mut iterator = self.iterate(ACCOUNTS, keys::group_end(self.store.group));
         iterator.seek(keys::group_start(self.store.group));

@@ -13,8 +13,8 @@ use witan_types::{Block, Height, Key, Op};
 
 /// The minimum size of a value that is stored by reference. Copying a smaller value costs less than a second lookup.
 const MIN_SHARED_BYTES: usize = 512;
-/// Starts a stored block or entry that holds references. It cannot be confused with the length prefix of a plain block,
-/// or with the type byte of a plain entry.
+/// The first bytes of a stored block or entry whose large values are replaced by references. Without references, a
+/// block starts with its length and an entry with its type byte, and neither can match this tag.
 const TAG: [u8; 4] = [u8::MAX; 4];
 
 /// The bytes of an entry's value, if it is a byte string large enough to be shared.
@@ -25,13 +25,13 @@ pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
     }
 }
 
-/// A reference from the state to a large entry among the changes.
+/// Stored in the state in place of a large entry. It points to the entry in the changes of the block that wrote it.
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct EntryReference {
     pub(super) height: Height,
     pub(super) location: [u8; ItemLocation::BYTES],
-    /// The size of the encoded entry. Moving keys between shards depends on this size, so it must not vary with how a
-    /// node stores the entry.
+    /// The encoded size of the entry itself, not of this reference. Moves of keys between shards use entry sizes, so
+    /// every node must see the same size, whether or not it stores the entry by reference.
     pub(super) size: usize,
 }
 
@@ -78,8 +78,9 @@ pub(super) fn stored_block(commit: &BlockCommit) -> Vec<u8> {
 }
 
 impl LedgerStore {
-    /// Decodes a state value that was read without a snapshot. If it is a reference, the key is read again under a
-    /// snapshot, because the referenced value may have been overwritten and pruned since.
+    /// Decodes a state value that was read without a RocksDB snapshot. The value may be a reference into a block's
+    /// changes. Since the read, the key may have been overwritten and that block pruned. So instead of following such a
+    /// reference, this function reads the key again under a snapshot.
     pub(super) fn latest_entry(&self, key: &Key, stored: &[u8]) -> Result<Option<Entry>, StorageError> {
         if stored.starts_with(&TAG) {
             self.snapshot().read_entry(key)
@@ -95,7 +96,8 @@ impl LedgerSnapshot<'_> {
         let Some(EntryReference { height, location, .. }) = EntryReference::decode(stored) else {
             return self.store.decode("entry", stored);
         };
-        // Pruning moves the values of live keys into the history index.
+        // If the referenced block is pruned, its changes are gone, but pruning has copied the value into the history
+        // index.
         let entry = match height < self.read_floor()? {
             true => self.read_entry_at(key, height)?,
             false => self.read_version(&crate::keys::history(self.store.group, key, height), &location)?.1,

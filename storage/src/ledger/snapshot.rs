@@ -175,7 +175,8 @@ impl Store for LedgerSnapshot<'_> {
         self.read_at(OUTCOMES, height, "outcome")
     }
 
-    /// Also returns a seal written after the snapshot was taken, because seals arrive later than their blocks.
+    /// A block's seal (its quorum-signed execution result) is written later than the block. So if the snapshot has the
+    /// block but not its seal, the seal is read from the live ledger.
     fn seal(&self, height: Height) -> Option<Seal> {
         let later = || (self.tip() >= Some(height)).then(|| self.store.seal(height)).flatten();
         self.read_at(SEALS, height, "seal").or_else(later)

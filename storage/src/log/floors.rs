@@ -12,16 +12,19 @@ use witan_types::{Epoch, GroupId};
 pub(super) struct Floors(BTreeMap<(GroupId, Epoch), u64>);
 
 impl Floors {
-    /// Notes a write of record `seq`, which may lie below the floor.
+    /// Notes a write of record `seq`. If `seq` is below the floor, where the next truncation starts, the floor is
+    /// lowered so that the truncation covers this record.
     pub(super) fn append(&mut self, log: (GroupId, Epoch), seq: u64) {
         if let Some(floor) = self.0.get_mut(&log) {
             *floor = seq.min(*floor);
         }
     }
 
-    /// Raises the floor to `before`, and returns the range to delete, if any.
+    /// Returns the sequence numbers to delete in order to truncate the log below `before`, if there are any. The next
+    /// range will start at `before`.
     ///
-    /// The first range after opening starts at 0. This single overlap with older tombstones is cheap.
+    /// That position is not persisted, so the first range after opening starts at 0. It overlaps older range
+    /// tombstones, but a single overlap is cheap.
     pub(super) fn raise(&mut self, log: (GroupId, Epoch), before: u64) -> Option<Range<u64>> {
         let floor = self.0.entry(log).or_default();
         (*floor < before).then(|| std::mem::replace(floor, before)..before)

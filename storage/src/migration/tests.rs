@@ -44,7 +44,7 @@ const LEDGER_STEPS: &[Step] = &[
     Step { format: 7, passes: &[] },
 ];
 
-/// Opens `dir` as a version that has these steps.
+/// Opens `dir` like a release that knows only the given migration steps.
 fn open_with(
     dir: &Path,
     [log, ledger]: [&'static [Step]; 2],
@@ -54,7 +54,7 @@ fn open_with(
     Storage::open_formats(dir, Options::default(), &log, &ledger, limits)
 }
 
-/// Opens `dir` as a version that has the first `count` steps.
+/// Opens `dir` like a release that knows only the first `count` migration steps.
 fn open(dir: &Path, count: usize) -> Result<Storage, StorageError> {
     open_with(dir, [&LOG_STEPS[..count], &LEDGER_STEPS[..count]], SMALL)
 }
@@ -102,7 +102,8 @@ fn contents(storage: &Storage) -> [Contents; 2] {
     )
 }
 
-/// Expected contents of [`released`] once its two families have these suffixes.
+/// The expected contents of both instances after migrating the directory from [`released`]. `formats` has each
+/// instance's format number. `suffixes[i]` is the text appended to every value in each instance's data family `i`.
 fn expected(formats: [u32; 2], suffixes: [&str; 2]) -> [Contents; 2] {
     [0, 1].map(|index| {
         let mut all = Contents::from([(("default", FORMAT_KEY.into()), formats[index].to_be_bytes().into())]);
@@ -145,7 +146,8 @@ fn newest_log(files: &BTreeMap<PathBuf, Vec<u8>>, folder: &str) -> PathBuf {
 fn logged(dir: &Path, action: impl FnOnce()) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     let subscriber = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
-    // With a single dispatcher, tracing lets a test thread without a subscriber disable a call site for all threads.
+    // `tracing` caches for all threads whether a log statement is enabled. While only one dispatcher exists, another
+    // test's thread that has no subscriber can cache "disabled". A second dispatcher prevents that.
     let _second = tracing::Dispatch::new(tracing_subscriber::registry());
     let subscriber = subscriber.with_writer(Mutex::new(file.reopen().unwrap())).finish();
     tracing::subscriber::with_default(subscriber, action);
@@ -201,7 +203,8 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
     for (index, log) in logs.iter().enumerate() {
         let ends = write_ends(&complete[log]);
         assert_eq!(ends.len(), 9, "three passes of three atomic batches");
-        // Tearing a write is equivalent to crashing after the previous batch, so this covers both cases.
+        // Cut the log one byte before the end of each write, and finally leave it whole. RocksDB drops the torn write,
+        // so each cut also simulates a crash just after the previous batch.
         for (committed, length) in ends.iter().map(|end| end - 1).chain([ends[8]]).enumerate() {
             let crashed = tempfile::tempdir().unwrap();
             DATA.iter().for_each(|(folder, _)| fs::create_dir(crashed.path().join(folder)).unwrap());
@@ -210,7 +213,8 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
                 fs::write(crashed.path().join(path), &bytes[..if path == log { length } else { other }])
                     .unwrap();
             }
-            // Open as the newest version that lacks the step in progress. The first step takes six batches.
+            // A release that does not know the interrupted step must refuse the directory once a batch is committed.
+            // Batches 1 to 6 belong to the first step, and the rest to the third, so open with 0 or 2 known steps.
             match open(crashed.path(), if committed > 6 { 2 } else { 0 }) {
                 Ok(storage) if committed == 0 => assert_eq!(contents(&storage), expected([1, 3], ["", ""])),
                 Err(StorageError::NewerFormat { dir, .. }) if committed > 0 => {

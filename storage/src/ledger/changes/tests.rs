@@ -50,7 +50,8 @@ fn commit(height: Height, value: Option<Value>) -> BlockCommit {
 enum Step {
     /// Appends items: (count, bytes per item).
     Append(usize, usize),
-    /// Truncates and then appends, as a delete and appends in one block can: (items kept, items appended).
+    /// Shortens the list and then appends to it: (items kept, items appended). A block can have this effect by deleting
+    /// the key and then appending.
     Rewrite(usize, usize),
     Delete,
     Put,
