@@ -1,5 +1,5 @@
-//! An engine-independent summary of a signed message. A host uses it to skip, before verification, messages that are
-//! neither needed nor possible evidence of equivocation.
+//! An engine-independent summary of a signed message. The host reads the summary before it verifies the message. It
+//! skips the message if the engine does not need it and it cannot be evidence of equivocation.
 
 use witan_types::BlockId;
 
@@ -8,7 +8,8 @@ use witan_types::BlockId;
 pub enum Statement {
     /// A vote for a block.
     Vote {
-        /// Whether this is a HotStuff order vote or a PBFT commit vote, which the sender's later reports must reflect.
+        /// Whether the vote is of the last phase: a HotStuff order vote or a PBFT commit vote. The sender must account
+        /// for such a vote in its later timeouts or view changes.
         is_final: bool,
         /// The round or view.
         view: u64,
@@ -21,14 +22,15 @@ pub enum Statement {
     Report {
         /// The round or view that the sender abandons.
         view: u64,
-        /// The round or height up to which the report reflects the sender's order votes or commit votes. The report may
-        /// omit higher votes.
+        /// The message accounts for the sender's last-phase votes (HotStuff order votes or PBFT commit votes) up to
+        /// this round or height. It may omit higher votes.
         covers: u64,
     },
 }
 
 impl Statement {
-    /// Whether two statements of one sender may be evidence of equivocation, or a retransmission.
+    /// Whether two statements from the same sender are worth comparing: they may prove equivocation together, or one
+    /// may be a retransmission of the other.
     pub fn concerns(&self, other: &Statement) -> bool {
         use Statement::{Report, Vote};
         match (*self, *other) {
@@ -44,10 +46,11 @@ impl Statement {
     }
 }
 
-/// An engine's progress, from which the host tells which votes, timeouts and view changes are no longer needed.
+/// A summary of an engine's progress. The host uses it to recognize votes, timeouts and view changes that the engine no
+/// longer needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Settled {
-    /// The current round or view. Reports about earlier ones are stale.
+    /// The current round or view. Timeouts and view changes that abandon an earlier round or view are stale.
     pub view: u64,
     /// HotStuff's current round, or PBFT's decided height.
     pub number: u64,

@@ -12,14 +12,15 @@ pub(crate) struct Place {
     pub(crate) height: Height,
     pub(crate) id: BlockId,
     pub(crate) parent: BlockId,
-    /// The header's tag; 0 for the epoch's base, whatever its header says.
+    /// The header's engine-specific tag, such as a HotStuff round. It is always 0 for the block that precedes the
+    /// epoch's first block, whatever its header says.
     pub(crate) tag: u64,
     pub(crate) time_ms: u64,
     pub(crate) proposer: ValidatorIndex,
 }
 
 impl Place {
-    /// Summarizes `header`. `base` is the id of the epoch's base block.
+    /// Summarizes `header`. `base` is the id of the block that precedes the epoch's first block.
     pub(crate) fn of(header: &Header, id: BlockId, base: BlockId) -> Place {
         let tag = if id == base { 0 } else { header.tag };
         let Header { height, parent, time_ms, proposer, .. } = *header;

@@ -14,11 +14,12 @@ use witan_types::{Block, Height, Signature, ValidatorIndex};
 /// Maximum number of heights that a leader proposes above the newest decided block. A deeper pipeline would not be
 /// faster, because all heights share the same network links and CPUs.
 pub const IN_FLIGHT: Height = 4;
-/// The number of decided heights whose votes are kept, so that a retransmitted vote reveals a lagging member.
+/// Votes are kept for this many decided heights, so that retransmissions can be recognized. A member that retransmits a
+/// vote for a decided height is lagging.
 const KEPT_HEIGHTS: Height = 8;
 
 impl Pbft {
-    /// The highest block accepted in this view, or the newest decided one.
+    /// The highest block accepted in this view. If there is none, returns the newest decided block.
     fn top(&self) -> Point {
         let accepted = self.accepted.last_key_value().map(|(height, id)| Point { height: *height, id: *id });
         accepted.unwrap_or(Point { height: self.decided.height, id: self.decided.id })
@@ -156,7 +157,8 @@ impl Pbft {
         (held.verdict == Some(Verdict::Valid)).then(|| (Arc::clone(&held.block), Some(held.signature)))
     }
 
-    /// Persists a block and this member's prepare for it, then sends the prepare. A leader sends `proposal` instead.
+    /// Persists a block and this member's prepare vote for it, then sends the vote. The block's leader sends its
+    /// pre-prepare, `proposal`, in place of the vote.
     fn accept(
         &mut self,
         link: &Link,
@@ -245,8 +247,9 @@ impl Pbft {
         }
     }
 
-    /// Counts a vote and uses it to detect lag. An author that repeats a vote for a decided height, is far behind or is
-    /// in an older view is sent catch-up certificates. An author in a later view or far ahead is asked for them.
+    /// Counts a vote, and checks whether this member or the voter is lagging. If the voter is in a later view or far
+    /// ahead, this member asks it for catch-up certificates. This member instead sends such certificates if the voter
+    /// is in an older view, is far behind, or repeats a vote for a decided height.
     fn on_vote(&mut self, kind: Kind, from: ValidatorIndex, vote: &Vote) -> Option<Counted> {
         let counted = self.count(kind, from, vote);
         let (height, decided) = (vote.block.height, self.decided.height);

@@ -20,7 +20,7 @@ use witan_types::Height;
 pub(super) struct Window(usize);
 
 impl Window {
-    /// The largest window that the wire format can report.
+    /// The largest window whose prepared certificates all fit in one view-change message.
     pub(super) const FULL: Window = Window(WINDOW);
 
     fn of(size: usize) -> Window {
@@ -51,16 +51,18 @@ impl Pbft {
         rules::window_end(self.tree.root().height, self.window.0)
     }
 
-    /// Whether this member may prepare or commit at `height`. Every step checks again, so a vote that was held back is
-    /// cast as soon as the stable block advances.
+    /// Whether `height` is low enough for this member to cast a prepare or commit vote. The engine checks again at
+    /// every step, so a postponed vote is cast as soon as the voting window reaches its height.
     pub(super) fn may_vote_at(&self, height: Height) -> bool {
         height <= self.window_end() || !self.rules.keeps_window()
     }
 
-    /// A final block, and the prepared certificates of this member's commit votes above that block. `None` if they do
-    /// not fit in a report.
+    /// Builds the contents of a view-change message: the proof that a block is final, and a prepared certificate for
+    /// each greater height at which this member has cast a commit vote. Returns `None` if there are too many
+    /// certificates to fit.
     pub(super) fn report(&self) -> Option<(FinalCertificate, Vec<PreparedCertificate>)> {
-        // Fall back to the starting block of the last view entered: it is final too, and its proof survives a restart.
+        // Try `last_final` first. If too many commit votes lie above it, try the block from which the last entered view
+        // started. That block is final too, and its proof survives a restart.
         let start = self.promises.new_view.as_ref().map(|entered| &entered.value.decided);
         std::iter::once(&self.last_final).chain(start).find_map(|decided| {
             let mut prepared = self.committed_above(decided.header.height);
@@ -81,8 +83,8 @@ impl Pbft {
         commits.map(|commit| commit.value.certificate.clone()).collect()
     }
 
-    /// Whether the pending view change omits a commit vote, which happens if an earlier release truncated the report.
-    /// Such a view change must not be sent or counted.
+    /// Whether this member's pending view-change message omits one of its commit votes. That happens if an earlier
+    /// release of Witan persisted the message and cut it to fit. Such a message must not be sent or counted.
     pub(super) fn is_report_truncated(&self) -> bool {
         let full = self.promises.open_view_change().filter(|request| request.prepared.len() >= self.window.0);
         let Some(last) = full.and_then(|request| request.prepared.last()) else { return false };
@@ -90,7 +92,8 @@ impl Pbft {
         self.rules.keeps_window() && above.any(|(_, slot)| slot.commit.is_some())
     }
 
-    /// Supersedes a truncated view change by requesting the next view, as soon as a complete report fits.
+    /// If the pending view-change message omits a commit vote, replaces it with a request for the next view. Does
+    /// nothing until all the required prepared certificates fit in one message.
     pub(super) fn replace_truncated_report(&mut self) {
         if self.is_report_truncated() && self.report().is_some() {
             self.start_view_change(self.promises.view.saturating_add(1));

@@ -8,7 +8,8 @@ use witan_types::ValidatorIndex;
 
 /// The number of heartbeats in a base timeout. A member is suspected once it has missed more than this many.
 pub(super) const BEATS: u32 = 4;
-/// The limit on missed heartbeats for a member not yet heard from in this view, which may still be starting.
+/// The number of heartbeats that a member may miss before its first message in this view. The limit is higher than
+/// usual because the member may still be starting.
 const FIRST_BEATS: u32 = 3 * BEATS;
 
 #[derive(Clone, Copy, Debug, Default)]

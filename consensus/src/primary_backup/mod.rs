@@ -89,7 +89,7 @@ pub struct PrimaryBackup {
     view: View,
     detector: Detector,
     beat: Countdown,
-    /// The sequence number of the newest record at the last heartbeat.
+    /// The sequence number that the write-ahead log had reached when the heartbeat timer last fired.
     recorded_at_beat: Seq,
     has_resigned: bool,
     planted: Planted<PlantedFault>,
@@ -171,7 +171,7 @@ impl Engine for PrimaryBackup {
         }
     }
 
-    /// Always `None`: only the root group can end a view.
+    /// Always `None`, because no local timeout ends a view. Only the view service (the root group) can end one.
     fn view_timer(&self) -> Option<Timer> {
         None
     }
@@ -246,7 +246,8 @@ impl PrimaryBackup {
         let Message::Replication(message) = message else { return self.log.heartbeat_to(from) };
         match self.log.on_message(from, message) {
             Heard::Leader { lacks_chosen: true } | Heard::Outdated => self.resign(),
-            // Only this primary creates ballots in its view, so it must have lost the record of the higher ballot.
+            // A backup has promised a higher ballot of this same view. Only this primary creates the view's ballots, so
+            // it must have created that ballot and then lost its record of it.
             Heard::Preempted(ballot) if ballot.view == self.view.number && self.log.leader().is_some() => {
                 self.resign()
             }
@@ -270,7 +271,8 @@ impl PrimaryBackup {
 
     fn on_beat(&mut self) {
         let (recorded, durable) = self.log.acceptor.write_progress();
-        // Heartbeats wait for the local fsync, so peers are not blamed for silence while the disk lags.
+        // Outgoing heartbeats wait for this member's fsync, so a slow local disk makes peers seem silent. Count this
+        // interval against the peers only if all records written before the previous heartbeat are durable.
         if std::mem::replace(&mut self.recorded_at_beat, recorded) <= durable {
             self.detector.on_beat(self.log.has_work());
         }
@@ -286,7 +288,7 @@ impl PrimaryBackup {
         }
     }
 
-    /// Whether this member takes part in the view that the host has passed in.
+    /// Whether this member is still active in `self.view`: it has neither resigned nor promised a later view's ballot.
     fn is_current(&self) -> bool {
         !self.has_resigned && self.view.number >= self.log.acceptor.promised().view
     }
@@ -296,7 +298,8 @@ impl PrimaryBackup {
     }
 
     fn settle(&mut self) -> Outputs<PrimaryBackup> {
-        // A primary with an empty log may have lost its blocks, so it proposes only after all backups have replied.
+        // A primary's log may be empty because the primary has lost its data. A backup's reply would reveal the loss,
+        // so a primary with an empty log proposes only after all backups have replied.
         let is_confirmed =
             self.log.leader().is_some_and(|it| it.followers().all(|backup| it.accepted(backup).is_some()));
         self.log.settle(is_confirmed || self.has_block());

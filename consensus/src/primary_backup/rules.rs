@@ -13,13 +13,15 @@ use witan_types::{ValidatorIndex, View};
 pub struct Ballot {
     /// The view's number.
     pub view: u64,
-    /// Counts from 1 in each view.
+    /// The number of times that the primary has started leading in this view, including this time.
     pub attempt: u64,
 }
 
-/// The ballot under which a member leads: only as the view's primary, and only if it has heard of no later view.
+/// Returns the ballot under which `me` may lead `view`. Returns `None` if `me` is not the view's primary, or has
+/// promised a ballot of a later view.
 ///
-/// Promising that ballot fences the old primary, whose blocks all need this member's acceptance.
+/// Promising the returned ballot fences the old primary: this member then refuses the old primary's blocks, and they
+/// cannot be decided without this member.
 pub fn ballot_to_lead(view: &View, me: ValidatorIndex, promised: Ballot) -> Option<Ballot> {
     let attempt = if promised.view == view.number { promised.attempt.checked_add(1)? } else { 1 };
     (view.primary == me && view.number >= promised.view).then_some(Ballot { view: view.number, attempt })

@@ -39,7 +39,8 @@ impl Raft {
         self.try_campaign();
     }
 
-    /// Sends one member a pre-vote request without campaigning. A leader reacts by probing this member's log.
+    /// Sends `member` a pre-vote request without starting an election. If `member` is the leader, it responds with a
+    /// heartbeat, from which the sender learns who leads.
     pub(super) fn look_for_leader(&mut self, member: ValidatorIndex) {
         let request = self.request(self.term().saturating_add(1), false);
         self.send_to(member, Message::PreVote(request));
@@ -85,7 +86,8 @@ impl Raft {
         }
     }
 
-    /// Becomes leader once a quorum has voted. Its own vote must be durable, or a crash could let it lead a term twice.
+    /// Becomes leader once a quorum has voted for this candidate. The quorum must include the candidate's own durable
+    /// vote. Otherwise the candidate could forget the election in a crash, and lead the same term again.
     fn try_lead(&mut self) {
         let me = &self.setup.me;
         if matches!(&self.role, Role::Candidate(votes) if self.is_quorum(votes) && votes.contains(me)) {

@@ -39,7 +39,7 @@ pub enum PlantedFault {
     CommitOnAppend,
 }
 
-/// The engine's access to [`rules`], with the enabled mutant applied.
+/// A wrapper through which the engine calls [`rules`], so that a test can replace a rule with a deliberate bug.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SafetyRules(pub(super) Planted<PlantedFault>);
 

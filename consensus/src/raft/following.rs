@@ -84,7 +84,8 @@ impl Raft {
         self.failures = 0;
         let root = self.log.root();
         let Append { prev, entries, commit, .. } = append;
-        // Everything up to the log's root is committed, so an append that starts lower only has to match the root.
+        // The log no longer holds the entries below `root`, but they are all committed. If `prev` is among them, check
+        // only that the append does not contradict `root` itself.
         let at_root = entries.iter().find(|block| block.header.height == root.height);
         let is_known = match prev.height < root.height {
             true => at_root.is_none_or(|block| block.id() == root.id),
@@ -93,8 +94,8 @@ impl Raft {
         if !self.rules.matches(is_known) {
             return self.answer_conflict(from, prev.height);
         }
-        // An append that only raises the commit height needs no reply if `prev` is already acknowledged. Never skip two
-        // replies in a row, in case that acknowledgement was lost.
+        // An append that only raises the commit height needs no reply if this follower has already acknowledged `prev`.
+        // That acknowledgement may have been lost, however, so the follower never skips two replies in a row.
         let is_notice = entries.is_empty() && commit > self.incoming.leader_commit;
         let is_answered = self.incoming.answered.take().is_some_and(|height| height >= prev.height);
         let last = entries.last().map_or(prev.height, |block| block.header.height);

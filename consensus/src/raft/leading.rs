@@ -31,7 +31,8 @@ struct Progress {
     needs_truncated: bool,
     /// The time of the follower's last reply.
     heard: Tick,
-    /// `matched` at the last heartbeat. `stuck_beats` counts the heartbeats without progress on unacknowledged appends.
+    /// The value of `matched` at the last heartbeat. `stuck_beats` counts the consecutive heartbeats at which appends
+    /// were outstanding and `matched` had not advanced.
     matched_at_beat: Height,
     stuck_beats: u32,
 }
@@ -106,8 +107,9 @@ impl Raft {
         }
     }
 
-    /// Sends an empty append with the commit height. While replicating, `prev` is the follower's matched entry, because
-    /// the heartbeat may overtake entries in flight. While probing, `prev` is the entry before `next`.
+    /// Sends an empty append with the commit height. Normally its `prev` is the last entry that the follower has
+    /// acknowledged, so the follower accepts the heartbeat even if it overtakes entries in flight. While the leader is
+    /// still searching for the point where the logs match, `prev` is the entry before `next`.
     pub(super) fn send_heartbeat(&mut self, member: ValidatorIndex) {
         let term = self.term();
         let Role::Leader(leading) = &mut self.role else { return };
@@ -117,8 +119,8 @@ impl Raft {
             false => progress.next.checked_sub(1),
         };
         let Some(prev) = below.and_then(|below| self.log.at(below)) else {
-            // The `prev` entry has been discarded. The follower may fill the gap from its peers' ledgers, so later
-            // probes start from the end of the log.
+            // The leader has discarded the `prev` entry, so the follower must catch up from its peers' ledgers. The
+            // leader cannot know how far the follower will get, so later probes start again from the end of the log.
             progress.is_replicating = false;
             progress.needs_truncated = true;
             progress.next = self.log.last().height.saturating_add(1);
@@ -206,8 +208,9 @@ impl Raft {
                 }
             }
             AppendResult::Conflict(hint) => {
-                // The current probe is for height `next - 1`. A follower that rejects it returns either a lower height,
-                // or that height with a conflicting term. Any other hint answers an earlier probe.
+                // Ignore rejections of earlier appends. The current probe asks whether the logs match at `next - 1`. A
+                // rejection of this probe would name either a lower height, or the same height with a different term
+                // than the leader's entry. Any other hint is therefore stale.
                 let asked = progress.next.saturating_sub(1);
                 let is_own = self.log.at(asked).is_some_and(|own| own.end() == hint);
                 if hint.height > asked || is_own {
@@ -216,8 +219,9 @@ impl Raft {
                 let agreed = self.log.last_up_to(hint).saturating_add(1);
                 let next =
                     agreed.min(progress.next.saturating_sub(1)).max(progress.matched.saturating_add(1));
-                // Probe again at once only if `next` decreases, so that probing terminates. After a late reply, or if
-                // the follower has lost acknowledged entries, the next heartbeat retries.
+                // Send the next probe at once only if `next` decreases, or probes and rejections could alternate
+                // forever. A late reply, or a follower that has lost acknowledged entries, may leave `next` unchanged.
+                // The next heartbeat then probes again.
                 let goes_down = next < progress.next && !progress.needs_truncated;
                 progress.is_replicating = false;
                 progress.unanswered.clear();
@@ -252,8 +256,8 @@ impl Raft {
         }
     }
 
-    /// Returns a follower to probing after two heartbeats without progress on unacknowledged appends. An append may
-    /// have been lost, which makes all later appends useless.
+    /// Stops pipelining to any follower that has acknowledged none of its outstanding appends for two heartbeats, and
+    /// probes its log again. One append may have been lost, in which case the follower cannot use the later ones.
     pub(super) fn reset_stalled_followers(&mut self) {
         let Role::Leader(leading) = &mut self.role else { return };
         for progress in leading.followers.values_mut() {
@@ -286,7 +290,8 @@ impl Raft {
         if !is_leader || (in_flight >= IN_FLIGHT && !is_first) {
             return None;
         }
-        // The first block of a term is urgent, because it commits the entries of earlier terms (section 8).
+        // Entries of earlier terms commit only together with an entry of this term (section 8). The leader therefore
+        // asks for the term's first block at once, even if the block will be empty.
         self.log.chain.turn(self.commit, self.term(), is_first)
     }
 

@@ -1,4 +1,4 @@
-//! Raft's log: a chain of blocks whose tags are terms.
+//! Raft's log: a chain of blocks. Each block stores its term in the `tag` field of its header.
 
 use super::message::Point;
 use super::rules::{End, Term};
@@ -8,7 +8,7 @@ use witan_types::{BlockId, Header, Height};
 #[derive(Clone, Debug)]
 pub(super) struct Log {
     pub(super) chain: Chain,
-    /// The epoch's base block, which has term 0 whatever its tag.
+    /// The block that precedes the epoch's first entry. It counts as term 0, whatever its header says.
     base: BlockId,
 }
 
@@ -27,7 +27,7 @@ impl Log {
         self.point(self.chain.root())
     }
 
-    /// The last entry, or the root.
+    /// The last entry. If the log is empty, returns the committed block that precedes the log.
     pub(super) fn last(&self) -> Point {
         self.point(self.chain.last())
     }
@@ -53,7 +53,8 @@ impl Log {
         Some(End { term, height: first.map_or(height, |header| header.height) })
     }
 
-    /// The height of the last entry whose term and height do not exceed those of `end`, or else the root's height.
+    /// The height of the last entry with `term <= end.term` and `height <= end.height`. If there is no such entry,
+    /// returns the height just below the log's first entry.
     pub(super) fn last_up_to(&self, end: End) -> Height {
         let mut headers = self.chain.down_from(end.height).map(|entry| &entry.block.header);
         headers.find(|header| header.tag <= end.term).unwrap_or(self.chain.root().0).height

@@ -117,7 +117,8 @@ use state::Recorded;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Committee, EngineKind, FaultModel, Height, SealedHeader, ValidatorIndex};
 
-/// The term and vote are rewritten after this many records, because the log cannot be truncated past their last record.
+/// The term and vote are written again after this many records. The write-ahead log must keep their latest record, so
+/// an old one would hold back truncation.
 const REWRITE_AFTER: Seq = 8;
 
 /// A member's role in the current term.
@@ -306,7 +307,7 @@ impl Raft {
             Message::Appended(appended) => self.on_appended(from, appended),
             Message::HandOver(term) => self.on_hand_over(from, term),
             Message::Gone(stable) => {
-                // The height is only a hint, which the host checks.
+                // Ask the host to fetch blocks up to this height. The height is only a hint, which the host checks.
                 if stable > self.commit {
                     self.out.behind = self.out.behind.max(Some(stable));
                 }
@@ -355,7 +356,8 @@ impl Raft {
 
     /// Appends a block to the log, and queues its record for the write-ahead log.
     fn append_entry(&mut self, block: Arc<Block>) {
-        // Rewriting the term and vote together with an entry needs no extra fsync.
+        // An old record of the term and vote holds back log truncation, so write a new copy. Doing so here is cheap,
+        // because the copy shares the entry's fsync.
         if self.recorded.seq.is_some_and(|seq| seq.saturating_add(REWRITE_AFTER) < self.next_seq) {
             self.record_ballot(self.recorded.ballot);
         }
@@ -385,7 +387,8 @@ impl Raft {
             return;
         }
         if header.id() != self.base {
-            // The block may have been decided without this member, in a later term.
+            // The other members may have decided this block in a term that this member has not seen. If so, enter that
+            // term, which the header stores as its tag.
             self.enter_term(header.tag);
         }
         if !self.log.chain.settle_at(header) {

@@ -103,8 +103,10 @@ impl Raft {
         self.out.timers.push((Timer::Election(self.running.elections), wait));
     }
 
-    /// The base timeout, backed off per failed election, plus up to 100% jitter against split votes (section 5.2). A
-    /// new epoch has no leader to wait for, so one designated member gets a short timeout.
+    /// The time to wait before starting an election. It starts at the base timeout and grows with each failed election.
+    /// Up to 100% jitter is added to avoid split votes (section 5.2).
+    ///
+    /// A new epoch has no leader to wait for, so one designated member gets a short timeout.
     fn election_timeout(&self) -> Duration {
         let size = u64::try_from(self.setup.committee.size()).unwrap_or(u64::MAX).max(1);
         let is_fresh = self.term() == 0 && self.log.last().term == 0 && matches!(self.role, Role::Follower);

@@ -49,8 +49,8 @@ pub fn may_vote(ballot: Ballot, own: End, term: Term, candidate: ValidatorIndex,
     is_free && is_up_to_date(candidate_end, own)
 }
 
-/// Whether to grant a pre-vote: only without a live leader, for a later term, and to a candidate whose log is up to
-/// date (thesis, section 9.6). A pre-vote does not bind the voter.
+/// Whether to grant a pre-vote (thesis, section 9.6). The voter must not have heard from a leader recently, `term` must
+/// be later than the voter's, and the candidate's log must be up to date. A pre-vote does not bind the voter.
 pub fn would_vote(ballot: Ballot, own: End, hears_leader: bool, term: Term, candidate_end: End) -> bool {
     !hears_leader && term > ballot.term && is_up_to_date(candidate_end, own)
 }

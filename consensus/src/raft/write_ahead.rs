@@ -5,7 +5,7 @@ use crate::engine::WriteAheadRules;
 use std::collections::BTreeMap;
 use witan_types::ValidatorIndex;
 
-/// All votes that were ever durable on one disk, by term.
+/// Every vote that one member has ever made durable, as a map from the term to the candidate.
 #[derive(Debug, Default)]
 pub struct Held(BTreeMap<Term, ValidatorIndex>);
 
@@ -19,9 +19,11 @@ impl WriteAheadRules for Raft {
         }
     }
 
-    /// Append acknowledgements are not checked, because they may cover blocks that the host fetched into the ledger,
-    /// which have no log record. A leader may send entries before persisting them, but its vote in that term must be
-    /// durable.
+    /// Whether the vote on which `message` relies is durable. An append relies on the leader's own vote in that term,
+    /// but its entries may be sent before they are durable.
+    ///
+    /// Replies to appends are not checked. A follower may acknowledge blocks that it fetched directly into its ledger
+    /// while catching up, and those blocks have no log record.
     fn is_durable(held: &Held, message: &Message) -> bool {
         match message {
             Message::RequestVote(request) => held.0.contains_key(&request.term),

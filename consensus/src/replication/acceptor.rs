@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Header, Height};
 
-/// The promise is rewritten after this many records, because the log cannot be truncated past the last promise record.
+/// The promise is written again after this many records. The write-ahead log must keep the latest promise record, so an
+/// old one would hold back truncation.
 const REWRITE_AFTER: Seq = 8;
 
 #[derive(Clone, Debug)]
@@ -18,15 +19,16 @@ pub(crate) struct Acceptor<B> {
     promised: B,
     /// The sequence numbers of the current promise's first record and of its latest rewrite.
     promise_records: Option<(Seq, Seq)>,
-    /// The accepted blocks, each with the highest ballot under which it was accepted directly, not through a
-    /// descendant.
+    /// The accepted blocks, each with the highest ballot recorded for that block itself. Accepting a block implicitly
+    /// accepts its ancestors too, but does not update their ballots here.
     chain: Chain<B>,
     /// The chain is accepted under the promised ballot up to this height.
     accepted: Height,
     /// The values of `accepted` whose records are not yet durable, oldest first.
     unsynced: VecDeque<(Seq, Height)>,
     durably_accepted: Height,
-    /// The highest height known to be chosen. It is not persisted, so a restart resets it to the stable height.
+    /// The highest height known to be chosen. It is not persisted. A restart resets it to `stable`, the height of the
+    /// newest block that is durable in the ledger with a quorum-signed execution result.
     chosen: Height,
     stable: Height,
     records: Vec<(Seq, Record<B>)>,
@@ -85,7 +87,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         &self.chain
     }
 
-    /// The height below the lowest held block.
+    /// The height of the block just before the first block in the log.
     pub(crate) fn root(&self) -> Height {
         self.chain.root().0.height
     }
@@ -114,7 +116,8 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         self.accepted
     }
 
-    /// The highest block that is accepted under the promised ballot, or chosen.
+    /// The highest block known to match the current leader's chain. This acceptor has either accepted the block under
+    /// the promised ballot, or learned that it is chosen.
     pub(super) fn agreed(&self) -> Point {
         self.at(self.accepted.max(self.chosen)).unwrap_or(self.last())
     }
@@ -132,7 +135,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         (self.newest, self.durable)
     }
 
-    /// The ballots of the held blocks from a height on.
+    /// For each block at height `from` or above, the highest ballot under which the block was accepted.
     pub(crate) fn ballots(&self, from: Height) -> Vec<B> {
         let mut ballots: Vec<B> = self.chain.from(from).map(|entry| entry.note).collect();
         rules::inherit_ballots(&mut ballots);
@@ -182,7 +185,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         self.raise_accepted(height);
     }
 
-    /// Accepts the held chain up to a height under the promised ballot.
+    /// Accepts, under the promised ballot, the blocks that the log already holds up to `height`.
     pub(super) fn accept_up_to(&mut self, height: Height) {
         let promised = self.promised;
         if let Some(ballot) = self.chain.note_mut(height).filter(|ballot| **ballot < promised) {
@@ -220,7 +223,8 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         }
     }
 
-    /// Handles a new [stable block](super). If the chain lacks that block, restarts the chain there and returns false.
+    /// Handles a block that has become [stable](super): durable in the ledger, with a quorum-signed execution result.
+    /// If the log lacks that block, replaces the log with an empty one that follows the block, and returns false.
     pub(super) fn on_stable(&mut self, header: &Header) -> bool {
         if header.height <= self.stable {
             return true;

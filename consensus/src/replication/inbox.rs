@@ -1,4 +1,4 @@
-//! The blocks that the leader of the promised ballot has sent, while they wait for the host's validation.
+//! Queues the blocks received from the current leader until the host has validated them.
 
 use super::message::Point;
 use crate::engine::Verdict;
@@ -19,7 +19,8 @@ struct Waiting {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
-    /// A chain that extends the highest block that is chosen, or accepted under the promised ballot.
+    /// Received blocks that are not yet accepted, in height order. They form a chain that extends the block returned by
+    /// `Acceptor::agreed`.
     waiting: VecDeque<Waiting>,
     /// The leader's chosen height.
     chosen: Height,
@@ -38,7 +39,8 @@ impl Inbox {
         self.chosen = self.chosen.max(height);
     }
 
-    /// Adds the blocks that extend the waiting chain, and returns the height at which it ends.
+    /// Queues those of `blocks` that extend the chain of waiting blocks. Returns the height of the last waiting block,
+    /// or the height of `agreed` if none is waiting.
     pub(super) fn extend(&mut self, agreed: Point, blocks: Vec<Arc<Block>>) -> Height {
         self.rebase(agreed);
         let mut top = self.waiting.back().map_or(agreed, |waiting| waiting.point);

@@ -15,14 +15,15 @@ struct Progress {
     accepted: Option<Height>,
     /// The height of the last block sent to the follower.
     sent: Height,
-    /// The last heights of the unanswered proposals, oldest first.
+    /// For each unanswered `Accept`, the height of its last block. The oldest message comes first.
     unanswered: VecDeque<Height>,
     /// The last chosen height sent to the follower.
     sent_chosen: Height,
-    /// The height above which blocks were retransmitted since the last heartbeat. This prevents repeats, since the
-    /// follower reports the same gap for every proposal after a lost one.
+    /// The height after which the latest retransmission started; each heartbeat clears it. When one `Accept` is lost,
+    /// the follower answers every later one with `Missing`. This field keeps the leader from retransmitting each time.
     rewound_to: Option<Height>,
-    /// Whether the follower needs blocks that the leader has discarded. Proposals pause until it has caught up.
+    /// Whether the follower needs blocks that the leader has discarded. Such a follower is sent no blocks until it has
+    /// caught up.
     is_far_behind: bool,
 }
 
@@ -33,7 +34,7 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Starts on the assumption that followers hold the chosen blocks.
+    /// Creates a new leader's state. It assumes that every follower already has the blocks up to height `chosen`.
     pub(super) fn new(
         followers: impl Iterator<Item = ValidatorIndex>,
         quorum: usize,
@@ -52,7 +53,7 @@ impl Leader {
         self.followers.get(&follower)?.accepted
     }
 
-    /// The height that a quorum has accepted, given the leader's own.
+    /// The highest height that a quorum has accepted. `own` is the height up to which the leader has durably accepted.
     pub(super) fn chosen(&self, own: Height) -> Height {
         let accepted: Vec<Height> =
             self.followers.values().filter_map(|it| it.accepted).chain([own]).collect();

@@ -11,7 +11,7 @@ use witan_types::{Block, BlockId, Height, Wire};
 /// An upper bound on the encoded size of a Paxos or primary-backup message.
 pub(crate) const MAX_MESSAGE_BYTES: usize = Block::MAX_BYTES + 2048;
 
-/// A block by height and ID. IDs form a hash chain, so it also names all ancestors.
+/// Identifies a block by height and ID. IDs form a hash chain, so a point also identifies all of the block's ancestors.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Point {
     /// The block's height.
@@ -39,9 +39,11 @@ pub struct Accept<B> {
 pub enum Message<B> {
     /// A proposal or a heartbeat.
     Accept(Accept<B>),
-    /// The sender has durably accepted the ballot's chain up to this block, or knows it as chosen (phase 2b).
+    /// Acknowledges the leader's chain up to this block (phase 2b). The sender has either durably accepted those blocks
+    /// under this ballot, or learned that they are chosen.
     Accepted(B, Point),
-    /// Like `Accepted`, but also reports a gap between this block and the blocks of a received `Accept`.
+    /// Like `Accepted`, but also asks the leader to retransmit the blocks after this one. The sender has received an
+    /// `Accept` whose preceding blocks it is missing.
     Missing(B, Point),
     /// The ballot's chain is chosen up to this height.
     Chosen(B, Height),
@@ -58,7 +60,7 @@ pub enum Record<B> {
     Promise(B),
     /// A block accepted under a ballot. It replaces the blocks at and above its height.
     Accepted(B, Arc<Block>),
-    /// The held block at this height, accepted again under a higher ballot.
+    /// The block that the log already holds at this height was accepted again, under this higher ballot.
     Reaccepted(B, Height),
 }
 
@@ -77,8 +79,8 @@ impl<B: Copy + Ord> Promised<B> {
         }
     }
 
-    /// Whether the message's ballot is durable. Blocks are not checked, because those that the host fetched into the
-    /// ledger have no log record.
+    /// Whether `message` may be sent, which requires its ballot to be durable. The durability of blocks is not checked,
+    /// because blocks fetched directly into the ledger during catch-up have no log record.
     pub(crate) fn allows(&self, message: &Message<B>) -> bool {
         match message {
             Message::Accept(Accept { ballot, .. })

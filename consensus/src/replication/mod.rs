@@ -47,14 +47,14 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use witan_types::{BlockId, Header, Height, ValidatorIndex};
 
-/// The maximum number of blocks that a leader proposes above the chosen height.
+/// The maximum number of blocks that a leader may have proposed but not yet seen chosen.
 pub const IN_FLIGHT: Height = 4;
 
 /// The result of handling a message, for the engine's leader election or failure detection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Heard<B> {
-    /// The sender leads the promised ballot. `lacks_chosen` is true if the local log ends below the sender's chosen
-    /// height.
+    /// The sender is the leader of the ballot that this member has promised. `lacks_chosen` is true if the sender
+    /// reports a chosen height beyond the end of this member's log.
     Leader {
         lacks_chosen: bool,
     },
@@ -82,7 +82,7 @@ pub(crate) struct Replication<E: Engine, B> {
     /// The sender and ballot of the last `Accept` that was not refused.
     following: Option<(ValidatorIndex, B)>,
     is_answer_due: bool,
-    /// The highest height that was output as decided, or durable at the start.
+    /// The highest height that was output as decided, or was durable in the ledger at startup.
     emitted: Height,
     wanted: Option<Turn>,
     planted: Planted<PlantedFault>,
@@ -121,7 +121,8 @@ where
         }
     }
 
-    /// Becomes the leader of the promised ballot, and proposes all blocks above the chosen height again.
+    /// Starts leading under the ballot that this member has promised. Every block in the log that is not known to be
+    /// chosen is proposed again under that ballot.
     pub(crate) fn lead(&mut self, followers: impl Iterator<Item = ValidatorIndex>, quorum: usize) {
         self.acceptor.accept_up_to(self.acceptor.last().height);
         let quorum = quorum.saturating_sub(self.planted.is(PlantedFault::SmallQuorum).into()).max(1);
@@ -138,13 +139,14 @@ where
         self.leader.as_ref()
     }
 
-    /// Sends each follower an empty `Accept`, which makes it report any gap.
+    /// Sends each follower an empty `Accept`. A follower that has missed earlier blocks replies with `Missing`.
     pub(crate) fn heartbeat(&mut self) {
         let followers: Vec<ValidatorIndex> = self.leader.iter().flat_map(Leader::followers).collect();
         followers.into_iter().for_each(|follower| self.heartbeat_to(follower));
     }
 
-    /// Queues a heartbeat behind this member's disk writes, so that a leader with a stalled disk falls silent.
+    /// Queues a heartbeat, which is sent only once this leader's earlier writes are durable. A leader with a stalled
+    /// disk therefore falls silent and can be replaced.
     pub(crate) fn heartbeat_to(&mut self, follower: ValidatorIndex) {
         let heartbeat = self.leader.as_mut().and_then(|leader| leader.heartbeat(follower, &self.acceptor));
         heartbeat.into_iter().for_each(|message| self.send(follower, message));
@@ -189,7 +191,8 @@ where
         if self.inbox.extend(self.acceptor.agreed(), blocks) < parent.height {
             self.send(from, Message::Missing(ballot, self.acceptor.agreed()));
         } else if is_heartbeat || self.inbox.is_empty() {
-            // Blocks that await validation are answered when they are accepted.
+            // Reply in this step. In the remaining case, blocks are queued for validation, and the reply is sent once
+            // they are accepted.
             self.is_answer_due = true;
         }
         self.following = Some((from, ballot));
@@ -219,8 +222,8 @@ where
         self.inbox.on_verdict(id, verdict);
     }
 
-    /// Handles a new stable block. If the log lacks the block, others have chosen it without this member, so this
-    /// member stops leading and the result is false.
+    /// Handles a block that has become stable: durable in the ledger, with a quorum-signed execution result. Returns
+    /// whether the log contained the block. If not, the others chose it without this member, which stops leading.
     pub(crate) fn on_stable(&mut self, header: &Header) -> bool {
         let is_held = self.acceptor.on_stable(header);
         if !is_held {
@@ -236,7 +239,7 @@ where
         self.pending || !self.inbox.is_empty() || self.acceptor.last().height > self.acceptor.chosen()
     }
 
-    /// The status fields that follow from the log.
+    /// An engine status with only the heights filled in. The caller sets the fields about leadership and timers.
     pub(crate) fn status(&self) -> EngineStatus {
         EngineStatus {
             view: 0,
@@ -288,7 +291,8 @@ where
     fn replicate(&mut self) {
         let Some(leader) = &mut self.leader else { return };
         self.acceptor.choose(leader.chosen(self.acceptor.durably_accepted()));
-        // Blocks need not wait for the leader's fsync, but its ballot must be durable, or a restart could reuse it.
+        // The leader may send blocks before they are on its own disk, but only once its ballot is durable. Otherwise it
+        // could restart and propose different blocks under the same ballot.
         let queue =
             if self.acceptor.is_promise_durable() { &mut self.out.at_once } else { &mut self.out.send };
         queue.extend(

@@ -2,7 +2,8 @@
 
 use witan_types::Height;
 
-/// Whether an acceptor may accept a proposal: unless it has promised a higher ballot (P1a).
+/// Whether an acceptor may accept a proposal under `ballot`. It may, unless it has promised a higher ballot
+/// (requirement P1a in "Paxos Made Simple").
 pub fn may_accept<B: Ord>(promised: B, ballot: B) -> bool {
     ballot >= promised
 }

@@ -97,7 +97,8 @@ impl Stage {
         self.feed(member, Input::Timeout(Timer::NewView(view)));
     }
 
-    /// Times `members` out until they reach `view`, and delivers the view changes and the `NewView` among them.
+    /// Fires the view timers of `members` until they request `view`. Delivers the view-change messages and the
+    /// `NewView` only among those members.
     pub fn change_view_to(&mut self, members: &[usize], view: View) {
         while self.view(members[0]) < view {
             members.iter().for_each(|member| self.change_view(*member));

@@ -1,5 +1,6 @@
-//! A [`Cluster`] that checks strict (linearizable) reads. A reader polls members for their [`Mark`], a height or round
-//! that bounds what may have been decided, and waits for the chain to reach it. Marks are recorded after every step.
+//! A [`Cluster`] that checks strict (linearizable) reads. A reader asks members for their [`Mark`]: an upper bound on
+//! the height or round that may have been decided. The reader then waits until the chain reaches the mark. The cluster
+//! records each member's mark after every step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -15,12 +16,12 @@ use witan_types::{
     Block, Committee, EngineKind, FaultModel, Header, Height, SignerSet, ValidatorIndex, View,
 };
 
-/// A strict read that begins when the block at `height` is first decided, and collects marks from then on.
+/// A linearizable read that begins as soon as any member decides the block at `height`, and so must see that block.
 #[derive(Debug)]
 struct Read {
     height: Height,
-    /// The highest [`Mark`] reached by the chain below `height`. A read that waits only for this mark can miss the
-    /// block at `height`.
+    /// The highest [`Mark`] (height or round) that the chain had reached before the block at `height` was decided. If
+    /// the read waits for no higher mark, it can miss that block.
     stale: Mark,
     /// The lowest mark that each member has reported since the read began.
     lowest: Vec<Option<Mark>>,
@@ -42,7 +43,8 @@ pub struct Polls {
 }
 
 impl Polls {
-    /// Starts a cluster with the faults of `Weather::FOUL`. Its members answer polls with the result of `mark`.
+    /// Starts a cluster that suffers crashes and delayed, lost and duplicated messages. When a reader polls a member,
+    /// the function `mark` computes the answer from the member's engine.
     pub fn cluster<E: Engine + 'static>(
         subject: &Subject<E>,
         mark: fn(&E) -> Option<Mark>,
@@ -71,14 +73,15 @@ impl Polls {
         (Cluster::new(&Subject { open, commitments, scheme, max_timeout }, size, seed, Weather::FOUL), polls)
     }
 
-    /// The height of a decided block that a later read could have missed, for some choice and timing of answers.
+    /// Looks for a stale read, considering every quorum and every time at which its members could have answered.
+    /// Returns the height of the decided block that such a read would miss.
     pub fn stale_read(&self) -> Option<Height> {
         let is_stale = |read: &&Read| self.required(&read.lowest).any(|required| required <= read.stale);
         self.reads.iter().find(is_stale).map(|read| read.height)
     }
 
-    /// Asserts that no read was stale, that a quorum can answer now, and that some running member has decided enough of
-    /// `chain` to reach every member's mark.
+    /// Asserts that no read could have missed a decided block. Also asserts that a new read would complete: a quorum
+    /// can answer it, and some running member has decided `chain` up to the highest height or round in the answers.
     pub fn assert_fresh_and_reached(&self, chain: &BTreeMap<Height, Header>) {
         assert_eq!(self.stale_read(), None, "{:?}: a read misses this block", self.kind);
         let tip = self.decided.iter().flatten().max().and_then(|height| chain.get(height));

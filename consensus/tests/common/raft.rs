@@ -154,7 +154,7 @@ impl Stage {
     }
 }
 
-/// Entries above `parent`, one for each of these terms.
+/// Builds a chain of entries that extends `parent`, with one entry for each element of `terms`.
 pub fn entries(setup: &Setup, parent: &Header, terms: &[Term]) -> Vec<Arc<Block>> {
     let mut parent = parent.clone();
     let mut entries = Vec::new();

@@ -266,7 +266,7 @@ impl<E: Staged> Stage<E> {
     /// Answers a leader's request with an empty payload. Returns `false` if no request was pending.
     pub fn draft(&mut self, index: usize) -> bool {
         let Some(turn) = self.members[index].wanted.take() else { return false };
-        // The second twin adds 1 ms to the block time, so that twins propose different blocks.
+        // If two instances share a key, the second adds 1 ms to the block time, so that they propose different blocks.
         let me = self.members[index].setup.me;
         let is_second = u64::from(self.members[..index].iter().any(|member| member.setup.me == me));
         let draft = Draft {
@@ -312,7 +312,7 @@ impl<E: Staged> Stage<E> {
         &self.members[index].accused
     }
 
-    /// The height up to which a member has requested sealed blocks to catch up.
+    /// The height up to which a member has asked its host to fetch blocks from peers, in order to catch up.
     pub fn behind(&self, index: usize) -> Option<Height> {
         self.members[index].behind
     }
@@ -376,7 +376,8 @@ impl<E: Staged> Stage<E> {
         member.timers.extend(outputs.timers);
         member.behind = member.behind.max(outputs.behind);
         for (to, message) in sent {
-            // Twins get no messages from each other, and a message addressed to their key goes to both.
+            // Twins are two instances that share one validator key. They get no messages from each other, and a message
+            // addressed to their validator goes to both.
             let others = (0..names.len()).filter(|other| names[*other] != names[index]);
             let receivers: Vec<usize> = match to {
                 To::All => others.collect(),

@@ -76,7 +76,7 @@ proptest! {
         let (mut ballot, mut given) = (Ballot::default(), BTreeMap::new());
         for (term, candidate, its_term, its_height) in requests {
             let candidate = ValidatorIndex(candidate);
-            // As the engine does: a later term is entered first, without a vote.
+            // Like the engine, enter a later term with no vote cast before considering the request.
             if term > ballot.term {
                 ballot = Ballot { term, vote: None };
             }
