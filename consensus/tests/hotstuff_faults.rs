@@ -38,7 +38,8 @@ fn run_round(stage: &mut Stage, members: &[usize], round: u64) {
 #[test]
 fn an_order_vote_that_forgets_its_lock_in_a_crash_forks() {
     forks_only_under(PlantedFault::OrderVoteWithoutLock, |stage| {
-        // All certify the block of round 1 and cast order votes. Only member 2 receives those, and decides.
+        // All members certify the block of round 1 and cast order votes (the second voting phase, like PBFT's commit).
+        // Only member 2 receives the order votes, and decides the block.
         stage.deliver(|letter| letter.is_proposal(1));
         stage.deliver(|letter| letter.is_vote(1));
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 2);
@@ -105,9 +106,9 @@ fn a_timeout_that_reports_less_than_its_lock_forks() {
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 2);
         assert_eq!(stage.decided(2).len(), 1);
         stage.lose(|_| true);
-        // Rounds 2 and 3 time out. Under the mutant, timeouts report a quorum certificate below the sender's lock, so
-        // the timeout certificate of round 3 omits A. The Byzantine leader of round 4 then proposes block B on A's
-        // parent.
+        // Rounds 2 and 3 time out. The members are locked on A, but the mutant lets their timeouts report an older
+        // quorum certificate. The timeout certificate of round 3 then omits A, which lets the Byzantine leader of round
+        // 4 propose a conflicting block B on A's parent.
         time_out_among(stage, &[0, 1, 3], 2);
         time_out_among(stage, &[0, 1, 3], 3);
         let tc = opening_certificate(stage);
@@ -154,8 +155,8 @@ fn a_commit_across_a_gap_of_rounds_forks() {
         stage.deliver(|letter| letter.is_proposal(2));
         stage.deliver(|letter| letter.is_vote(1) && letter.to == 3);
         time_out_among(stage, &[0, 1, 2, 3], 2);
-        // In round 3, member 3 proposes a child of A, and only member 1 sees the child's certificate. Rounds 1 and 3
-        // are not consecutive, so member 1 must not decide A.
+        // In round 3, member 3 proposes a child of A, and only member 1 sees the child's certificate. The two-chain
+        // rule needs a parent and child from consecutive rounds. A is from round 1, so member 1 must not decide A.
         stage.deliver(|letter| letter.is_proposal(3));
         stage.deliver(|letter| letter.is_vote(3) && letter.to == 1);
         stage.lose(|letter| letter.is_vote(3));

@@ -31,7 +31,7 @@ fn count_proposed_by(blocks: &[Header], member: usize) -> usize {
     blocks.iter().filter(|block| block.proposer.at() == member).count()
 }
 
-/// The number of rounds between the first and last of `blocks` that added no block to the chain.
+/// Counts the rounds that added no block to the chain, from the first of `blocks` to the last.
 fn lost_rounds(blocks: &[Header]) -> u64 {
     let rounds = blocks.last().unwrap().tag - blocks[0].tag + 1;
     rounds - blocks.len() as u64
@@ -50,8 +50,9 @@ fn assert_proposers_are_leaders(cluster: &Members, size: usize) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Messages are delayed and lost. Members crash at any record, restart from disk and catch up from sealed blocks.
-    /// They therefore hold different parts of the chain, but must still agree on leaders and make progress.
+    /// Messages are delayed and lost. Members crash at any write, restart from disk, and skip ahead to blocks that a
+    /// quorum has executed. Members therefore hold different parts of the chain, but must still agree on leaders and
+    /// make progress.
     #[test]
     fn members_with_different_parts_of_the_chain_agree_on_leaders(seed: u64, size in 1_usize..8) {
         let mut cluster = Members::new(&Subject::default(), size, seed, Weather::FOUL);
@@ -77,7 +78,8 @@ proptest! {
         let lost = lost_rounds(&after);
         prop_assert!(lost >= dead.len() as u64 && lost <= 3 * dead.len() as u64, "{lost} rounds lost");
         cluster.heal();
-        // A skipped member is tried as leader once in `TRIAL_TURNS` turns, and may have just missed such a trial.
+        // A skipped member gets a chance to lead only once in `TRIAL_TURNS` turns. It may have recovered just after
+        // such a chance, so run long enough for the next.
         advance(&mut cluster, (TRIAL_TURNS + 2) * size as u64);
         advance(&mut cluster, 4 * size as u64);
         let back = newest(&cluster, 4 * size);
@@ -126,7 +128,7 @@ fn a_restarted_member_skips_the_same_leaders() {
         while let Some(at) = stage.pool.iter().position(|letter| letter.from != 3 && letter.to != 3) {
             let letter = stage.pool.remove(at);
             stage.inject(letter.from, letter.to, letter.message);
-            // Stop in a round assigned to member 3, once at least eight blocks have been decided without it.
+            // Stop when it would be member 3's turn to lead and the others have decided at least nine blocks.
             if home_of(stage.round(0), 4) == ValidatorIndex(3) && stage.decided(0).len() >= 9 {
                 return;
             }

@@ -57,7 +57,8 @@ impl Liar {
         Vote::sign(&self.setup.instance, &self.setup.key, kind, header.tag, *id)
     }
 
-    /// Picks a random quorum certificate, plus the previous round's timeout certificate if that is needed and known.
+    /// Picks a random quorum certificate for a message in `round`. If it is not from `round - 1`, the message also
+    /// needs the timeout certificate of `round - 1`, which is returned too if known.
     fn pick_certificates(
         &self,
         round: Round,

@@ -143,7 +143,8 @@ fn votes_of_far_rounds_are_not_kept() {
     let setup = stage.setup(3).clone();
     let far = |round| Vote::sign(&setup.instance, &setup.key, Kind::Vote, round, BlockId(Hash([1; 32])));
     let other = |round| Vote::sign(&setup.instance, &setup.key, Kind::Vote, round, BlockId(Hash([2; 32])));
-    // Equivocation is detected only against a stored vote, so evidence shows whether the first vote was stored.
+    // To find out whether member 0 stores a vote, follow the vote with a conflicting vote. Member 0 can report the
+    // equivocation only if it stored the first.
     for round in [ROUND_WINDOW + 2, 1 << 40, u64::MAX] {
         stage.inject(3, 0, Message::Vote(far(round)));
         stage.inject(3, 0, Message::Vote(other(round)));
@@ -294,7 +295,8 @@ fn a_timeout_certificate_that_hides_its_highest_certificate_is_refused() {
         Message::Proposal(Proposal::sign(&setup.instance, &setup.key, block, justify, tc))
     };
     assert!(matches!(stage.verify(from, 0, sign(&proposal)), Err(Rejected::Inconsistent(_))));
-    // Lowering `high_rounds` to match the forged `high_qc` invalidates the timeout signatures.
+    // The forger also lowers the rounds that the timeouts reported, to match the forged `high_qc`. The timeout
+    // signatures cover those rounds, so the signatures no longer verify.
     proposal.tc.as_mut().unwrap().high_rounds.fill(0);
     assert_eq!(
         stage.verify(from, 0, sign(&proposal)).err(),

@@ -95,9 +95,10 @@ fn primary_backup() -> Subject<PrimaryBackup> {
     Subject { commitments, ..Subject::default() }
 }
 
-/// Checks that strict reads miss no decided block despite loss, delay and crashes. Also checks that no read waits
-/// forever: once the group has recovered, decided more blocks and become idle, the chain must have reached every mark
-/// (the height or round that a member tells a reader to wait for).
+/// Checks that strict (linearizable) reads miss no decided block despite loss, delay and crashes.
+///
+/// Also checks that no read waits forever. Each member tells a reader a height or round to wait for. After the group
+/// has recovered, decided more blocks and become idle, the chain must have reached all of those targets.
 fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, seed: u64) {
     let (mut cluster, polls) = Polls::cluster(subject, E::mark, size, seed);
     cluster.run(2_000);
@@ -108,9 +109,9 @@ fn check_strict_reads<E: Engine + 'static>(subject: &Subject<E>, size: usize, se
     polls.borrow().assert_fresh_and_reached(&cluster.chain);
 }
 
-/// Strict reads must complete in an idle group. The test stops the work while faults are still occurring, then heals
-/// the network and stops as many members as the group tolerates. Only HotStuff and Raft are checked, because reads
-/// under the other engines may stall until the next block (see `marks.rs`).
+/// Strict (linearizable) reads must complete in an idle group. The test stops submitting work while faults are still
+/// occurring. It then heals the network and shuts down as many members as the group tolerates. Only HotStuff and Raft
+/// are checked, because reads under the other engines may stall until the next block (see `marks.rs`).
 #[test]
 fn hotstuff_and_raft_reach_their_marks_without_new_work() {
     fn check<E: Engine + 'static>(subject: &Subject<E>, seed: u16) {
@@ -224,8 +225,9 @@ fn quorum_engines_recover_from_an_hour_long_partition() {
     }
 }
 
-/// After a partition, Besu's QBFT members sat in different rounds with long timeouts (hyperledger/besu #7642). Here,
-/// members without a quorum stay in one round, view or term, so their timeouts do not grow.
+/// Guards against a bug seen in Besu's QBFT, where a partition left members in different rounds with long timeouts
+/// (hyperledger/besu #7642). In Witan, members that cannot reach a quorum stay in one round, view or term, so their
+/// timeouts do not grow.
 #[test]
 fn without_a_quorum_no_engine_needs_a_cap_on_timeouts() {
     fn uncapped<E: Engine>(subject: Subject<E>) {

@@ -32,7 +32,9 @@ fn an_inflated_mark_counts_only_until_a_quorum_of_others_has_answered() {
     assert_eq!(required([4, Mark::MAX, 5, 5], 3), Some(5));
 }
 
-/// The models and `laws.rs` rely on this monotonicity to cover all quorums and all later answers with one check.
+/// A reader derives the height to wait for from the members' answers (marks). Raising or omitting an answer must never
+/// lower that height. The models and `laws.rs` rely on this: they check only the worst case, in which every member
+/// gives its lowest answer.
 #[test]
 fn neither_a_higher_mark_nor_a_missing_one_lowers_the_required_mark() {
     for digits in 0..256 {
@@ -76,8 +78,8 @@ fn under_the_other_engines_a_ledger_reaches_its_height() {
     }
 }
 
-/// Runs the members of `quorum` for 100 timeouts, without work and connected only to each other. Returns the mark that
-/// a strict read of these members requires, and their highest decided height.
+/// Runs the members of `quorum` for 100 timeouts, without work and connected only to each other. Returns two heights:
+/// the height that a linearizable read would wait for, and the highest height that these members have decided.
 fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height) {
     quorum.iter().for_each(|member| stage.feed(*member, Input::Pending(false)));
     for _ in 0..100 {
@@ -94,8 +96,8 @@ fn run_idle<E: Staged>(stage: &mut Stage<E>, quorum: &[usize]) -> (Mark, Height)
     (required(marks, quorum.len()).unwrap(), decided.max().unwrap())
 }
 
-/// Expects a member to hold an abandoned block at `height`. Asserts that a strict read stalls, because an idle group
-/// neither decides nor drops that block, and that a new proposal ends the stall.
+/// Asserts that a linearizable read stalls until a new block is proposed. The caller must have left a member with an
+/// undecided block at `height`. The read waits for that height, but an idle group neither decides nor drops the block.
 fn is_reached_only_by_new_work<E: Staged>(stage: &mut Stage<E>, quorum: &[usize], height: Height) {
     assert_eq!(run_idle(stage, quorum), (height, height - 1));
     assert!(quorum.iter().filter(|member| stage.draft(**member)).count() > 0);

@@ -194,7 +194,7 @@ fn late_proposal(stage: &mut Stage) {
     elect(stage, 0, &[1, 3]);
     stage.draft(0);
     let late = stage.pool.clone();
-    // Member 2 learns the first ballot from member 1, and so picks a higher ballot.
+    // Member 1 tells member 2 about member 0's ballot, so member 2 picks a higher ballot.
     time_out(stage, 2);
     stage.deliver(|letter| !is_phase_two(letter) && letter.is_between(&[1, 2, 4]));
     stage.draft(2);
@@ -314,7 +314,8 @@ fn an_answer_to_an_earlier_ballot_forks() {
     });
 }
 
-/// `Stage` makes every record durable at once, so this test steps a copy of the leader directly.
+/// This test needs a block that is not yet on disk. The `Stage` harness completes every write at once, so the test
+/// clones the leader's engine and drives the clone directly.
 #[test]
 fn a_leader_that_counts_its_unwritten_copy_decides_too_early() {
     for fault in [None, Some(PlantedFault::Replication(PhaseTwo::CountsUnwritten))] {

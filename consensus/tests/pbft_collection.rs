@@ -51,7 +51,7 @@ fn misled(lag: u64) -> (Stage, usize) {
 fn a_leader_with_two_proposals_is_exposed_once_without_a_fallback() {
     for lag in [1, 20] {
         let (mut stage, leader) = misled(lag);
-        // The leader sends the misled member only the proof of the latest decision.
+        // The leader sends `MISLED` the certificate of the latest decided block, and nothing else.
         let is_proof = |message: &Message| matches!(message, Message::Final(_));
         let proof = stage.pool.iter().rfind(|it| it.to == MISLED && is_proof(&it.message)).unwrap().clone();
         stage.lose(|_| true);

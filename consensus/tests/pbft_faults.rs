@@ -190,10 +190,11 @@ fn forgetting_a_views_starting_block_in_a_crash_forks() {
         stage.deliver(|letter| letter.is_prepare(0, 101));
         stage.deliver(|letter| letter.is_commit(0, 101) && letter.to == 0);
         stage.lose(|_| true);
-        // View 2 therefore starts from A, and does not re-propose it.
+        // Member 0 reports its decision in the view change, so view 2 builds on A and does not re-propose A.
         stage.change_view_to(&[0, 1, 2, 3], 2);
         stage.lose(|_| true);
-        // The others crash before their ledgers store A, so they restart in view 2 without its starting block.
+        // Members 1 to 3 crash before their ledgers store A. They restart in view 2, which builds on A, but no longer
+        // know that A is decided.
         let others = [1, 2, 3];
         others.iter().for_each(|member| stage.restart(*member));
         stage.run(&others, 2, 101);
@@ -239,8 +240,9 @@ fn reports(stage: &mut Stage, lie: Vec<PreparedCertificate>) -> BTreeMap<Validat
     reports
 }
 
-/// Member 0 builds the `NewView` of view 5 from `reports`, applies `change` to it, and proposes `another` (or a new
-/// block). If members 2 and 3 accept the `NewView`, they decide that block.
+/// Member 0 builds the `NewView` of view 5 from the view-change messages in `reports`, and tampers with it through
+/// `change`. Member 0 then proposes the block `another`, or a new block if that is `None`. If members 2 and 3 accept
+/// the `NewView`, they decide the proposed block.
 fn forge_new_view(
     stage: &mut Stage,
     reports: &BTreeMap<ValidatorIndex, ViewChange>,
@@ -320,7 +322,8 @@ fn a_new_view_with_an_unsigned_certificate_forks() {
 #[test]
 fn a_certificate_that_claims_a_later_view_forks() {
     forks_only_under(PlantedFault::ViewUnbound, |stage| {
-        // View 0 proposes block A. Only the Byzantine member 0 collects the prepares, so no other member can report A.
+        // Block A is proposed in view 0. Only the Byzantine member 0 collects the prepares, so no other member has a
+        // prepared certificate for A.
         let first = proposed_by(stage, 3);
         stage.deliver(|letter| letter.is_pre_prepare(0, 101));
         let prepares = stage.pool.iter().filter_map(|letter| match &letter.message {

@@ -303,8 +303,8 @@ fn a_prepare_with_a_forged_leader_signature_is_refused() {
     assert!(refusal(&stage, from, Message::Prepare(prepare)).is_some());
 }
 
-/// At every height, a Byzantine member leads some future view. Its proposal for that view must not displace the current
-/// view's proposal, whichever arrives first.
+/// Leaders rotate, so a Byzantine member can always sign a valid proposal for some future view. That proposal must not
+/// displace the current view's proposal at the same height, whichever arrives first.
 #[test]
 fn a_proposal_for_a_far_view_does_not_displace_the_current_proposal() {
     let far = (1_000..).find(|view| leader(*view, 101) == 2).unwrap();

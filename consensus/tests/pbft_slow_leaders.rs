@@ -79,7 +79,8 @@ impl Group {
         }
     }
 
-    /// A group that has already detected `SLOW` as slow, at the start of that member's turn and with `led` reset.
+    /// Runs a new group until it has detected that `SLOW` is slow and that member's next turn as leader begins. Resets
+    /// the leadership times in `led`.
     fn with_slow_leader() -> Group {
         let mut group = Group::new();
         group.run(4, just_in_time);
@@ -145,7 +146,7 @@ fn an_honest_slow_leader_costs_one_view_change_per_rotation_and_none_once_it_rec
     let view = group.view();
     group.run(24, |_| USUAL);
     assert_eq!(group.view(), view);
-    // The recovered leader is also no longer under a shortened time limit.
+    // The recovered leader has the full time limit again, so even blocks that take twice as long cause no view change.
     group.run(4, |leader| if leader == SLOW { USUAL * 2 } else { USUAL });
     assert_eq!(group.view(), view);
 }

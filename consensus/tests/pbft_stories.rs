@@ -152,7 +152,7 @@ fn a_member_sent_a_conflicting_block_votes_again_after_fetching_the_decided_bloc
     stage.feed(2, Input::Timeout(Timer::Fetch));
     stage.deliver(Letter::is_fetch);
     assert_eq!(stage.status(2).decided, last);
-    // Member 2 votes again, so the view keeps a quorum when member 3 goes silent.
+    // Member 2 has caught up and resumes voting, so the view still has a quorum when member 3 goes silent.
     stage.lose(|letter| letter.from == 3);
     stage.run(&[0, 1, 2], 0, last + 1);
     assert!([0, 1, 2].iter().all(|member| stage.status(*member).decided > last));
@@ -402,7 +402,8 @@ fn a_restarted_leader_repeats_its_proposal_and_gets_the_same_prepare() {
 fn votes_of_far_views_and_heights_are_not_kept() {
     let mut stage = Stage::of_four();
     let highest = 100 + 2 * WINDOW as u64;
-    // Equivocation is detected only against a stored vote, so evidence shows whether the first vote was stored.
+    // To find out whether member 0 stores a vote, follow the vote with a conflicting vote. Member 0 can report the
+    // equivocation only if it stored the first.
     let mut is_kept = |kind: Kind, view: View, height: Height| {
         let before = stage.accused(0).len();
         for name in [1, 2] {

@@ -198,8 +198,8 @@ fn a_member_that_lacks_blocks_stays_in_a_view_that_makes_progress() {
         stage.feed(2, Input::Timeout(Timer::Progress(0, height - 1)));
         assert_eq!((stage.view(2), stage.status(2).decided), (0, 100));
     }
-    // If peers have truncated the blocks, member 2 catches up from sealed blocks, whose execution results a quorum has
-    // signed. Each such block restarts the view timer.
+    // Suppose that the peers' engines have discarded these blocks. Member 2 then catches up outside consensus, and its
+    // engine learns of each block through `Input::Stable`. Each such input must restart the view timer.
     for height in 101..=102 {
         let header = stage.decided(0)[height - 101].header.clone();
         let before = stage.timers(2).len();

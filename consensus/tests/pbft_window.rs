@@ -1,7 +1,10 @@
-//! Tests PBFT's voting window: the `WINDOW` heights above a member's stable block (its newest durable block whose
-//! execution result a quorum has signed). A view-change message, or report, must hold a prepared certificate for each
-//! undecided height at which the member cast a commit vote, but has room for only `WINDOW` certificates. A member must
-//! therefore never vote beyond the window, nor send a truncated report.
+//! Tests PBFT's voting window, the range between the paper's low and high water marks. A block is *stable* once it is
+//! on disk and a quorum has signed its execution result. The window is the `WINDOW` heights above a member's newest
+//! stable block.
+//!
+//! A view-change message, or report, must hold a prepared certificate for each undecided height at which the member
+//! cast a commit vote. The message has room for only `WINDOW` certificates. A member must therefore never vote beyond
+//! the window, nor send a truncated report.
 
 use crate::common::pbft::{Stage, leader};
 use crate::common::stage::{Drafts, Letter};
@@ -40,8 +43,9 @@ fn fetch(stage: &mut Stage, member: usize) {
     stage.deliver(Letter::is_fetch);
 }
 
-/// In view 0, `LAGGING` casts commit votes for its whole window, and fetches the block at `BEYOND`. Only `DECIDER`
-/// receives the prepares for block A at `CONTESTED`. View 1 then re-proposes A, beyond the window of `LAGGING`.
+/// Makes view 1 re-propose a block that is too high for member `LAGGING` to vote on. In view 0, `LAGGING` casts commit
+/// votes up to the top of its voting window, and fetches the next block. Block A follows at height `CONTESTED`, and
+/// only member `DECIDER` receives its prepares. View 1 then re-proposes A.
 fn repropose_beyond_the_window(stage: &mut Stage) {
     for height in base().height + 1..=CONTESTED {
         assert!(stage.draft(leader(0, height)));
@@ -63,7 +67,7 @@ fn repropose_beyond_the_window(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_prepare(1, CONTESTED) && letter.to != ABSENT);
 }
 
-/// Only the decider receives the commit votes of view 1. The lagging member restarts and times out.
+/// Delivers the commit votes of view 1 only to member `DECIDER`. Member `LAGGING` then restarts and times out.
 fn commit_and_restart(stage: &mut Stage) {
     stage.deliver(|letter| letter.is_commit(1, CONTESTED) && letter.to == DECIDER);
     stage.restart(LAGGING);
@@ -71,7 +75,7 @@ fn commit_and_restart(stage: &mut Stage) {
     stage.fire_timers(LAGGING);
 }
 
-/// All but the decider form a later view and decide the contested height in it.
+/// All members except `DECIDER` move to a later view, where they decide a block at height `CONTESTED`.
 fn decide_without_the_decider(stage: &mut Stage) {
     let (others, stable) = ([BYZANTINE, LAGGING, ABSENT], sealed_at(stage, BEYOND));
     let view = stage.view(LAGGING);

@@ -90,8 +90,8 @@ fn a_closed_connection_shortens_the_wait_and_an_answer_withdraws_the_suspicion()
     assert_eq!(stage.engine(1).suspicion(), None);
 }
 
-/// Member 1, the backup, is promoted and decides block A. It then restarts if `restarts` is set. The old primary sends
-/// it a conflicting block B. Only afterwards is member 1 told the new view again.
+/// Member 1, the backup, is promoted and decides block A. If `restarts` is set, member 1 then restarts. The old primary
+/// sends member 1 a conflicting block B, which arrives before the view service reminds member 1 of the new view.
 fn deposed_primary_proposes(stage: &mut Stage, restarts: bool) {
     start(stage);
     fail_over(stage, 1);

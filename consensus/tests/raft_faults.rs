@@ -22,8 +22,8 @@ fn two_candidates_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
     assert!(stage.leads(0) && stage.term(0) == 1 && stage.term(1) == 1);
 }
 
-/// Member 0 commits block A with member 2, which does not learn the new commit index. If member 1 also leads, it then
-/// replicates block B to member 2.
+/// Member 0 commits block A by replicating it to member 2, but member 2 does not learn of the commit. If member 1 has
+/// also won the election, member 1 then replicates a conflicting block B to member 2.
 fn both_append(stage: &mut Stage) {
     stage.draft(0);
     stage.deliver(|letter| letter.is_replication() && letter.is_between(&[0, 2]) && !advances_commit(letter));
@@ -100,7 +100,7 @@ fn an_entry_forgotten_in_a_crash_forks() {
         stage.restart(1);
         stage.elect(2, &[1]);
         stage.append(2, &[1, 2]);
-        // Otherwise member 2 loses the election, and only member 1 can win.
+        // If member 1 still has the block, it has refused to vote for member 2, and only member 1 can win.
         stage.elect(1, &[2]);
         stage.append(1, &[1, 2]);
         assert!(!stage.decided(1).is_empty());

@@ -44,8 +44,8 @@ fn a_crash_at_any_record_never_allows_a_second_vote_in_a_term() {
     for delivered in 0..=story.len() {
         let mut stage = Stage::raft(5, None);
         inject_all(&mut stage, &story[..delivered]);
-        // The replies sent so far depend on the first `held` records, so those must survive. The member then writes
-        // more records, but crashes before it sends any further reply.
+        // The first `held` records were durable before the replies so far were sent, so a crash cannot lose them. The
+        // member writes more records but sends no further reply, so the crash may cut its log anywhere after `held`.
         let held = stage.disk(0).len();
         for count in held..=records {
             let mut again = stage.clone();

@@ -263,7 +263,8 @@ fn a_member_that_lost_its_disk_is_not_probed_endlessly() {
     (0..3).for_each(|_| stage.append(0, &ALL));
     assert_eq!(stage.end(2), 103);
     stage.restart_with(2, 0);
-    // Member 2 cannot be repaired before the next term. The leader continues, and probes it only on heartbeats.
+    // Member 2 has lost entries that it acknowledged. A leader never lowers a match index, so it cannot repair member 2
+    // before the next term. The leader must keep committing, and probe member 2 only on heartbeats.
     for _ in 0..10 {
         stage.heartbeat(0);
         let mut conflicts = 0;
@@ -412,7 +413,7 @@ fn entries_that_fail_validation_are_appended_only_once_committed() {
     let all = entries(&setup, &base(), &[1, 1]);
     stage.inject(0, 2, append(1, root(), &all, 100));
     assert!(stage.end(2) == 100 && !has_sent(&stage, 2, |letter| letter.is_matched(101)));
-    // Once a quorum has committed the entries, the follower accepts them despite its own verdict.
+    // Once the entries are committed, the follower accepts them even though they failed its own validation.
     stage.inject(0, 2, append(1, root(), &all, 102));
     assert_eq!(ids(stage.decided(2)), ids(&all));
 }

@@ -26,7 +26,7 @@ use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 
-/// Asserts that each script passes normally, and fails when all members run the mutant paired with it.
+/// Asserts for each (script, mutant) pair that the script passes normally and fails when all members run the mutant.
 fn assert_scripts_catch<E: Told>(engine: &str, cases: &[(&str, E::Fault)])
 where
     E::Fault: std::fmt::Debug,

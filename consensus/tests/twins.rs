@@ -11,8 +11,8 @@ const ROUND: usize = 3;
 /// Three views of PBFT, each with four delivery rounds: the `NewView`, pre-prepares, prepares and commit votes.
 const WHOLE_VIEWS: Schedules<'_> = Schedules { waves: &[4; 3], after: 1, partings: Partings::All };
 
-/// Four views of PBFT. The first ends with its commit votes in flight, and the second delivers only some of them, so
-/// later views must preserve a block that only one member decided.
+/// Four phases of PBFT, the first two shorter than a view. The first ends with commit votes in flight, and the second
+/// delivers only some of those votes. A single member may thus decide a block, which later views must preserve.
 const VIEWS_CUT_SHORT: Schedules<'_> =
     Schedules { waves: &[2, 1, 4, 4], after: 0, partings: Partings::OfTwins };
 

@@ -16,7 +16,7 @@ const SECOND: usize = SIZE;
 /// For each instance, whether it is on the second side of the partition. Instance 0 is always on the first.
 type Sides = [bool; SIZE + 1];
 
-/// The partitions of the five instances to enumerate.
+/// Selects which network partitions to try. Each partition splits the five engine instances into two sides.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Partings {
     /// All sixteen partitions.

@@ -78,7 +78,7 @@ struct State {
     members: [Member; HONEST],
     /// Each block that some honest member voted for, with its parent.
     parents: [[Option<Id>; MAX_BLOCKS]; MAX_ROUNDS],
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -265,16 +265,16 @@ impl Polled for Jolteon {
             let rounds = state.blocks().filter_map(|id @ (round, block)| match mistake {
                 Mistake::OrderVoteKeepsMark => it.voted[round - 1][block].then(|| round_of(state.parent(id))),
                 Mistake::VoteKeepsMark => it.ordered[round - 1][block].then_some(round as u64),
-                // Assume that no order certificate has arrived, so the member has decided only the final blocks below
-                // its lock.
+                // The mutant answers with the round of the member's newest decided block. Assume that the member has
+                // received no quorum of order votes, so it has decided only final blocks below its locked round.
                 _ => Some(round as u64).filter(|round| *round < it.lock() && self.is_final(state, id)),
             });
             rounds.max().unwrap_or(0)
         })
     }
 
-    /// A member's mark is its locked round, which is durable and only rises. The current mark is therefore a lower
-    /// bound on all later marks.
+    /// A member answers readers with its locked round, which is durable and only rises. The current answer is therefore
+    /// a lower bound on all later answers.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }
@@ -413,7 +413,8 @@ fn forks_if(broken: Broken, blocks: usize) {
     forks(&format!("HotStuff, {broken:?}"), setting(4, blocks, Some(broken)), representative);
 }
 
-/// Checks three rounds with two blocks each. A soak run adds four rounds with one block, to cover gaps between rounds.
+/// Checks three rounds with two proposals each. With `WITAN_MODEL_SOAK` set, also checks four rounds with one proposal
+/// each, to cover chains that skip rounds.
 fn never_forks(name: &str, broken: Option<Broken>) {
     if is_soak() {
         holds(&format!("{name}, 4 rounds of a block"), setting(4, 1, broken), representative);

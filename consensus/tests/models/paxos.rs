@@ -45,7 +45,7 @@ struct State {
     acceptors: [Acceptor; 3],
     /// Each ballot's proposals, once it has finished phase one.
     proposed: [Option<Chain>; MAX_BALLOTS],
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -170,8 +170,8 @@ impl Polled for Paxos {
 
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|acceptor| match self.mistake {
-            // Acceptors take turns to lead. Assume that only a ballot's leader has learned which blocks the ballot
-            // chose.
+            // The mutant answers with the highest height that the acceptor knows to be chosen. Assume that acceptors
+            // lead ballots in rotation, and that each knows the results of only its own ballots.
             Some(Mistake::DecidedMarks) => {
                 let led = (acceptor..self.ballots).step_by(3);
                 led.map(|index| state.accepted_by_majority(index).into()).max().unwrap_or(0)
@@ -180,8 +180,8 @@ impl Polled for Paxos {
         })
     }
 
-    /// For each acceptor, the height of the highest block that it helped to choose, by accepting the block under the
-    /// same ballot as a majority.
+    /// For each acceptor, the highest height at which it was part of a majority that chose a block. The acceptor never
+    /// again gives a reader a lower height.
     fn floors(&self, state: &State) -> Marks {
         let chosen: [u8; MAX_BALLOTS] = std::array::from_fn(|index| state.accepted_by_majority(index));
         let floor =
@@ -260,7 +260,7 @@ impl Model for Paxos {
             ),
             Property::sometimes(FALLS, |model: &Paxos, state: &State| {
                 let is_cut = |it: &Acceptor| it.accepted.iter().any(|n| last_height(&it.log.0) < (*n).into());
-                // A log of one block is never shortened.
+                // A log of one block is never shortened, so a model with one height is exempt from this property.
                 model.heights == 1 || (state.acceptors.iter().any(is_cut) && model.newest_final(state) > 0)
             }),
         ])

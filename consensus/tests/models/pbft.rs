@@ -54,7 +54,8 @@ struct Member {
     view: u8,
     /// Whether the member has entered `view`, rather than only requested it.
     entered: bool,
-    /// The block that the view starts from. `chosen` holds the blocks that the view must re-propose.
+    /// The decided block on which the current view builds. The next field, `chosen`, holds the blocks above it that the
+    /// view must re-propose.
     start: Id,
     chosen: [Id; MAX_HEIGHTS],
     decided: Id,
@@ -68,7 +69,7 @@ struct Member {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct State {
     members: [Member; HONEST],
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -150,7 +151,8 @@ impl Member {
         Told { decided: self.decided, prepared }
     }
 
-    /// The block at height `at - 1` in the current view: the view's starting block, or a block the member prepared.
+    /// The parent that this member requires of a proposal at height `at`. The parent is either the current view's
+    /// starting block or the block that the member prepared at `at - 1` in this view.
     fn accepted_below(&self, at: usize) -> Option<Id> {
         let start = height(self.start);
         if at == start + 1 {
@@ -224,7 +226,8 @@ impl Pbft {
         let is_second_child = id.is_multiple_of(2);
         let first_was_shown =
             || state.members.iter().any(|it| it.prepared.iter().any(|view| view[at - 1] == id - 1));
-        // A prepare never depends on a later view, so it is explored only while no member has entered a later view.
+        // Events in later views cannot enable a prepare, so the prepare can always be ordered before them. To save
+        // states, skip the prepare once any member has entered a later view.
         let is_late = state.members.iter().any(|it| it.view > member.view && it.entered);
         if is_late || !self.takes_part(member) || (is_second_child && !first_was_shown()) {
             return false;
@@ -266,7 +269,7 @@ impl Pbft {
         Some(after).filter(|after| after != it)
     }
 
-    /// Every report that the Byzantine member can prove in a view change to `view`.
+    /// Every view-change message for `view` that the Byzantine member can build from existing certificates.
     fn lies(&self, state: &State, view: u8) -> Vec<Told> {
         let mut lies: Vec<Told> = std::iter::once(0)
             .chain(self.finals(state))
@@ -308,7 +311,8 @@ impl Pbft {
         (id_of(start), chosen)
     }
 
-    /// The starting block and re-proposed blocks of `view`, for every possible quorum of reports.
+    /// Every way in which `view` can begin. Each quorum of view-change messages yields a starting block and the blocks
+    /// to re-propose.
     fn new_views(&self, state: &State, view: u8) -> BTreeSet<(Id, [Id; MAX_HEIGHTS])> {
         let mut honest: Vec<Report> = Vec::new();
         for reported in state.members.iter().filter_map(|member| member.reports[usize::from(view)]) {
@@ -361,13 +365,13 @@ impl Polled for Pbft {
                 Some(Mistake::CurrentViewOnly) => std::slice::from_ref(&it.committed[usize::from(it.view)]),
                 _ => &it.committed[..],
             };
-            // A higher block has a higher ID.
+            // Block IDs grow with height, so the largest ID belongs to the highest block.
             height(views.iter().flatten().copied().fold(it.decided, Id::max)) as Mark
         })
     }
 
-    /// No member restarts here, so a member's current mark is a lower bound on its later marks. [`super::pbft_window`]
-    /// covers restarts.
+    /// Members never restart in this model, so the height that a member gives readers never falls and is its own lower
+    /// bound. [`super::pbft_window`] covers restarts.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }
@@ -393,7 +397,8 @@ impl Model for Pbft {
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
-        // The checker tries the last step first, so this order explores a member's votes before its view changes.
+        // The checker takes steps from the end of `steps`. A member's view changes are pushed before its votes, so that
+        // the votes are explored first.
         let new_views: Vec<_> = (0..self.views)
             .map(|view| if view == 0 { BTreeSet::new() } else { self.new_views(state, view) })
             .collect();

@@ -58,9 +58,9 @@ fn prepared((view, id): Certificate) -> Prepared {
 struct Member {
     stable: usize,
     decided: Id,
-    /// Whether the member prepared the current view's block, by height from 1.
+    /// For each height, whether the member prepared the current view's block. Index 0 is height 1.
     prepared: [bool; HEIGHTS],
-    /// The member's latest commit vote at each height above its stable block, by height from 1.
+    /// The member's latest commit vote at each height above `stable`. Index 0 is height 1.
     commits: [Option<Certificate>; HEIGHTS],
 }
 
@@ -80,11 +80,11 @@ struct State {
     /// The highest block that the view re-proposes, or its starting block if it re-proposes none.
     chosen: Id,
     members: [Member; HONEST],
-    /// The number of honest commit votes in the current view, by height from 1.
+    /// The number of honest commit votes at each height in the current view. Index 0 is height 1.
     commits: [usize; HEIGHTS],
     certificates: BTreeSet<Certificate>,
     finals: BTreeSet<Id>,
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -152,7 +152,7 @@ impl Pbft {
         fits.then(|| Report { decided: point(it.decided), prepared: entries })
     }
 
-    /// Every report that the Byzantine member can prove.
+    /// Every view-change message that the Byzantine member can build from existing certificates.
     fn byzantine_reports(state: &State) -> Vec<Report> {
         let decided = std::iter::once(&0).chain(&state.finals);
         let mut reports: Vec<Report> =
@@ -169,7 +169,8 @@ impl Pbft {
         reports
     }
 
-    /// The starting height and highest re-proposed block of the next view, for every possible quorum of reports.
+    /// Every way in which the next view can begin. Each quorum of view-change messages yields a starting height and the
+    /// highest block to re-propose.
     fn next_views(&self, state: &State) -> BTreeSet<(usize, Id)> {
         let honest: Vec<Report> = state.members.iter().filter_map(|it| self.report(it)).collect();
         let mut quorums = if honest.len() > HONEST_QUORUM { vec![honest.clone()] } else { Vec::new() };
@@ -210,7 +211,7 @@ impl Polled for Pbft {
         state.members.each_ref().map(|it| it.committed_since(oldest).max(height(it.decided)) as Mark)
     }
 
-    /// The mark that each member would report after a restart.
+    /// The height that each member would give a reader just after a restart, when its answer is lowest.
     fn floors(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| it.committed_since(0).max(it.stable) as Mark)
     }

@@ -19,67 +19,70 @@
 use stateright::{Model, Property};
 use witan_consensus::marks::{self, Mark};
 
-/// Name of the property that [`Polled::floors`] never decrease and never exceed the members' marks.
+/// Name of the property that [`Polled::floors`] are true lower bounds: they never decrease, and no member gives a
+/// reader an answer below its bound.
 pub const FLOORS: &str = "no mark falls below a floor that its member had";
 /// Name of the property that a strict read waits for every block that was final when the read began.
 pub const FRESH: &str = "every poll requires every final block";
 
-/// One mark for each honest member.
+/// Each honest member's *mark*: the height (in HotStuff, the round) that the member tells a reader to wait for.
 pub type Marks = [Mark; 3];
 
-/// A mutant of the poll rule. Each model implements the mutants that apply to its engine.
+/// A deliberate bug in the protocol for linearizable reads. Each model implements the bugs that apply to its engine.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mistake {
-    /// A member reports its newest decided block as its mark.
+    /// A member tells readers to wait only for its newest decided block, and ignores undecided blocks.
     DecidedMarks,
-    /// A reader waits for `quorum - 1` marks. Depending on the engine, that is f + 1, a minority, or all but one of a
-    /// view's members.
+    /// A reader collects one answer fewer than a quorum. That leaves f + 1 answers in the BFT engines, a minority in
+    /// Raft and Paxos, and all but one of a view's members in primary-backup.
     TooFewMarks,
-    /// A reader trusts the decided height of a leader that has a successor.
+    /// A reader asks only a deposed leader for its decided height, instead of polling a quorum.
     TrustsDeposedLeader,
-    /// A reader trusts the decided height of the newest leader.
+    /// A reader asks only the newest leader for its decided height, instead of polling a quorum.
     TrustsNewLeader,
-    /// Primary-backup: a reader waits for only one mark, because one signature suffices to certify an execution result.
+    /// Primary-backup: a reader collects only one answer. One member is a quorum for certifying an execution result,
+    /// but not for a read.
     SealQuorum,
-    /// PBFT: a mark counts only the commit votes of the current view.
+    /// PBFT: when answering a reader, a member ignores its commit votes from earlier views.
     CurrentViewOnly,
-    /// HotStuff: only votes raise a mark.
+    /// HotStuff: when answering a reader, a member ignores its order votes (the second voting phase).
     OrderVoteKeepsMark,
-    /// HotStuff: only order votes raise a mark.
+    /// HotStuff: when answering a reader, a member counts its second-phase (order) votes but not its first-phase votes.
     VoteKeepsMark,
 }
 
-/// A model whose members are polled.
+/// A model that also checks linearizable reads, in which a reader polls the members for a height or round to wait for.
 pub trait Polled: Model {
-    /// Whether to check strict reads. False under a consensus mutant, where the search is only for a fork.
+    /// Whether to check linearizable reads. False when a consensus rule is deliberately broken, because that run looks
+    /// only for a fork.
     fn is_polled(&self) -> bool;
 
-    /// The mistake in the poll rule, if any.
+    /// The deliberate bug in the read protocol, if any.
     fn mistake(&self) -> Option<Mistake>;
 
     /// The result of `Engine::mark` at each honest member.
     fn marks(&self, state: &Self::State) -> Marks;
 
-    /// A lower bound on each member's current and future marks.
+    /// For each member, a lower bound on the answers that it can give a reader now or in any later state.
     fn floors(&self, state: &Self::State) -> Marks;
 
-    /// Whether a step on the way to this state [lowered a floor](Polled::lowers_a_floor).
+    /// Whether any step on the way to `state` [lowered a bound](Polled::lowers_a_floor) on a member's answers.
     fn has_floor_fallen(state: &Self::State) -> bool;
 
-    /// The lowest mark that any reader could require, given these answers from the honest members.
+    /// The lowest height or round that any reader could end up waiting for, given the honest members' `answers`.
     fn required(&self, state: &Self::State, answers: Marks) -> Option<Mark>;
 
-    /// The mark of the newest final block, or 0. Marks increase along the chain, so a ledger that has reached this mark
-    /// holds every final block.
+    /// The height (in HotStuff, the round) of the newest final block, or 0. Heights and rounds increase along the
+    /// chain, so a reader that waits for this value sees every final block.
     fn newest_final(&self, state: &Self::State) -> Mark;
 
-    /// Whether a step lowers any of the [`Polled::floors`]. In a correct model the result is always false, so storing
-    /// it adds no states.
+    /// Whether the step from `last` to `next` lowers any of the bounds in [`Polled::floors`]. Models keep the result as
+    /// a flag in their state. A correct model never sets the flag, so the flag does not enlarge the state space.
     fn lowers_a_floor(&self, last: &Self::State, next: &Self::State) -> bool {
         self.is_polled() && !are_at_least(self.floors(next), self.floors(last))
     }
 
-    /// The number of marks that a reader waits for.
+    /// The number of members that must answer a reader.
     fn marks_needed(&self, quorum: usize) -> usize {
         match self.mistake() {
             Some(Mistake::TooFewMarks) => (quorum - 1).max(1),
@@ -88,7 +91,8 @@ pub trait Polled: Model {
         }
     }
 
-    /// [`Polled::required`] for four members, of which the Byzantine one answers 0.
+    /// Implements [`Polled::required`] for three honest members and a Byzantine member. The Byzantine member answers 0,
+    /// which is the answer most likely to cause a stale read.
     fn required_with_liar(&self, answers: Marks) -> Option<Mark> {
         marks::required(answers.into_iter().chain([0]), self.marks_needed(3))
     }
@@ -114,17 +118,18 @@ fn keeps_floors<M: Polled>(model: &M, state: &M::State) -> bool {
     !M::has_floor_fallen(state) && are_at_least(model.marks(state), model.floors(state))
 }
 
-/// Whether a strict read that begins in `state` waits for every final block, even if members answer with their lower
-/// bounds ([`Polled::floors`]). Under a mutant, members answer with their actual marks, so that a counterexample is a
-/// real stale read and not just a loose bound.
+/// Whether a linearizable read that begins in `state` waits for every final block. Members normally answer with their
+/// lower bounds ([`Polled::floors`]), which is the worst case. Under a mutant, members give their actual answers
+/// instead. A bound may be lower than any real answer, and the counterexample must be a stale read that can happen.
 fn is_fresh<M: Polled>(model: &M, state: &M::State) -> bool {
     let newest = model.newest_final(state);
     let answers = || if model.mistake().is_some() { model.marks(state) } else { model.floors(state) };
     newest == 0 || model.required(state, answers()).is_none_or(|required| required >= newest)
 }
 
-/// Whether a poll requires exactly the newest final block while some member's mark is still 0. Reaching such a state
-/// shows that [`is_fresh`] does not hold merely because no block is final, no poll completes, or all marks are high.
+/// Whether a reader waits for exactly the newest final block, although some member still answers 0. The checker must
+/// reach such a state. Otherwise [`is_fresh`] might hold for a trivial reason: no block is final, no read completes, or
+/// every answer is high.
 fn is_tight<M: Polled>(model: &M, state: &M::State) -> bool {
     let marks = model.marks(state);
     if !marks.contains(&0) || marks == [0; 3] {

@@ -38,7 +38,7 @@ struct State {
     /// Each member's promised ballot and durable blocks.
     members: [((u64, u64), Chain); 3],
     runs: Vec<Run>,
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -48,7 +48,7 @@ enum Step {
         reporter: u16,
         suspect: u16,
     },
-    /// The primary of `view` starts a run, on learning of the view or after a restart.
+    /// The primary of `view` starts a new ballot, either on learning of the view or after a restart.
     Lead {
         view: usize,
     },
@@ -73,7 +73,7 @@ fn ballot((view, attempt): (u64, u64)) -> Ballot {
 }
 
 impl State {
-    /// The number of a run's blocks that every member of its view has written.
+    /// Counts the blocks proposed in `run` that are decided, meaning that every member of the view has written them.
     fn written_by_all(&self, run: &Run) -> Mark {
         let members = self.views[run.ballot.0].1;
         (0..3).filter(|it| members[*it]).map(|it| run.accepted[it]).fold(u8::MAX, u8::min).into()
@@ -121,11 +121,12 @@ impl Polled for PrimaryBackup {
         state.has_floor_fallen
     }
 
-    /// The height of each member's durable log, which is the lowest mark that the member can report. In the real
-    /// engine, the primary also counts unwritten blocks, and a member that knows of its removal does not answer.
+    /// Each member answers a reader with the height of its durable log. This is the worst case for stale reads: in the
+    /// real engine, the primary also counts unwritten blocks, and a member that knows of its removal does not answer.
     fn marks(&self, state: &State) -> Marks {
         std::array::from_fn(|member| match self.mistake {
-            // A primary knows at once what is decided, and has yet to tell its backups.
+            // The mutant answers with the member's decided height. Assume that a primary learns of each decision at
+            // once, but has not yet told its backups.
             Some(Mistake::DecidedMarks) => {
                 let led = state.runs.iter().filter(|run| usize::from(state.views[run.ballot.0].0) == member);
                 led.map(|run| state.written_by_all(run)).max().unwrap_or(0)
@@ -142,7 +143,7 @@ impl Polled for PrimaryBackup {
         })
     }
 
-    /// A reader may poll the members of any view, however old.
+    /// A reader may know only an outdated view, so this polls the members of each view and takes the lowest result.
     fn required(&self, state: &State, answers: Marks) -> Option<Mark> {
         let mut runs = state.runs.iter().rev();
         let trusted = match self.mistake {
@@ -222,7 +223,7 @@ impl Model for PrimaryBackup {
                 let id = *chain.get(height).filter(|id| **id > 0 && last.views[*view].1[member])?;
                 let is_fenced = !replication::may_accept(ballot(*promised), ballot(proposal))
                     && !self.has(Broken::NoFence);
-                // A primary that has restarted no longer has the earlier run's unwritten blocks.
+                // A restart loses the primary's unwritten blocks, so the primary cannot write them afterwards.
                 let is_lost = usize::from(last.views[*view].0) == member
                     && last.runs[run + 1..].iter().any(|it| it.ballot.0 == *view);
                 (!is_fenced && !is_lost).then_some(())?;

@@ -69,7 +69,7 @@ struct State {
     members: [Member; MEMBERS],
     candidacies: [[Option<Candidacy>; MEMBERS]; MAX_TERMS],
     crashed: bool,
-    /// See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -256,7 +256,7 @@ impl Polled for Raft {
         state.has_floor_fallen
     }
 
-    /// A member's mark includes log entries that are not yet on disk, as in the engine.
+    /// A member answers a reader with its last log index. As in the engine, entries not yet on disk count too.
     fn marks(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| match self.mistake {
             Some(Mistake::DecidedMarks) => it.commit.into(),
@@ -264,8 +264,9 @@ impl Polled for Raft {
         })
     }
 
-    /// Counts each member's durable entries that were committed in its current term or earlier. Entries committed in a
-    /// later term do not count, because an older leader can still overwrite the member's copy.
+    /// Counts the entries that each member can never lose: they are on its disk, and were committed in the member's
+    /// current term or earlier. Entries committed in a later term do not count. The member has not seen that term, so
+    /// it would still let an older leader overwrite them.
     fn floors(&self, state: &State) -> Marks {
         let mut floors = [0; MEMBERS];
         for (term, candidacy, log) in state.leaders().filter(|(_, it, _)| it.commit > 0) {

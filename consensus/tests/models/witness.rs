@@ -79,13 +79,14 @@ enum Mutant {
     AbortsAfterPrecommit,
     SecondAppealWins,
     OutsiderAppeals,
-    /// A participant that receives an abort verdict before the prepare confirms the verdict to the root group, but
-    /// sends the coordinator no `Decline`.
+    /// A participant may receive the root group's decision to abort before the coordinator's prepare. Under this
+    /// mutant, the participant acknowledges the decision but sends the coordinator no `Decline`.
     NoDecline,
     /// Clients are told of an abort verdict at once, before any shard confirms that it has aborted.
     AbortIsFinalAtRoot,
-    /// The root group does not resend a verdict on appeal. A shard may confirm the verdict, then receive a late prepare
-    /// and take its locks. That shard needs a second copy of the verdict to release them.
+    /// The root group sends its commit-or-abort decision only once, even if a shard asks again. A shard may acknowledge
+    /// the decision, then receive a late prepare and take its locks. Without a second copy of the decision, that shard
+    /// never releases the locks.
     VerdictIsSentOnce,
 }
 
@@ -225,7 +226,7 @@ impl Witness {
         Some(())
     }
 
-    /// Whether a shard releases its locks if only it and the root group take further steps.
+    /// Whether `shard` can release its locks with help from the root group alone, while all other shards are stopped.
     fn terminates(&self, state: &State, shard: u8) -> bool {
         let steps = [Step::Deliver(shard, ROOT), Step::Deliver(ROOT, shard), Step::Timeout(shard)];
         let step = |state: &State| steps.iter().find_map(|step| self.next_state(state, *step));
@@ -293,7 +294,8 @@ impl Model for Witness {
                     state.told.contains(&commits)
                         || state.shards.iter().any(|it| it.1 == Stage::Ended { commits })
                 };
-                // A participant that is idle or in another attempt after the commit has lost its writes.
+                // Once the transaction has committed, every participant must be in the coordinator's attempt and not
+                // idle. Otherwise the participant has discarded writes that it should apply.
                 let is_lost = |(attempt, stage): &(Attempt, Stage)| {
                     *stage == Stage::Idle || *attempt != state.shards[0].0
                 };

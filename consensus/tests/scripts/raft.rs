@@ -81,7 +81,8 @@ impl Told for Raft {
         }
     }
 
-    /// Describes a ballot by its term and vote, and an entry together with the entries that it overwrites.
+    /// Describes each new record. A `Ballot` record shows its term and vote. An `Entry` record shows its block and any
+    /// entries that it overwrites.
     fn records(before: &[(Seq, Record)], new: &[(Seq, Record)], names: &Names) -> Vec<String> {
         let mut log: BTreeMap<Height, BlockId> = BTreeMap::new();
         let mut words = Vec::new();

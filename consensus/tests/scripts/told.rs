@@ -10,7 +10,8 @@ use witan_types::{BlockId, Header, Height};
 
 /// An engine's script adapter: formats messages and records, selects timers, and forges Byzantine messages.
 pub trait Told: Staged {
-    /// The prefix of view numbers: `r` (round), `v` (view) or `t` (term). Also the name of the view filter.
+    /// The letter for views in scripts: `r` (round), `v` (view) or `t` (term). Outputs print it before a view number,
+    /// and commands use it to filter messages, as in `r=1`.
     const VIEW: &'static str;
 
     /// A block's short name. [`Names`] appends `'` to distinguish blocks with the same name.
@@ -35,13 +36,15 @@ pub trait Told: Staged {
     /// Describes the changes that the `new` records make relative to `before`, in a few words each.
     fn records(before: &[(Seq, Self::Record)], new: &[(Seq, Self::Record)], names: &Names) -> Vec<String>;
 
-    /// The header of the block in a record, for engines that may write a block before any message carries it.
+    /// Returns the header of the block in a record, if any. Some engines write a block before sending it, so the script
+    /// runner must learn of the block from the record.
     fn recorded(_record: &Self::Record) -> Option<&Header> {
         None
     }
 
-    /// The timers that the script fires for `name`, chosen from the engine's `status` and the timers already `set`.
-    /// Each timer is paired with how far to advance the clock before firing it, because some engines check the clock.
+    /// Translates a script's timer `name` into the engine timers to fire. `set` holds the timers that the engine has
+    /// requested. Some engines check the clock when a timer fires, so each result also says how far to advance the
+    /// clock first.
     fn timers(
         name: &str,
         status: &EngineStatus,
@@ -85,7 +88,8 @@ impl Names {
         self.by_id.get(&id).map_or("?", String::as_str)
     }
 
-    /// Names a block that a certificate places in `view`. Appends "as of `view`" if the block is from another view.
+    /// Returns the name of a certificate's block. `view` is the view that the certificate claims. If the block was
+    /// proposed in a different view, appends "as of `view`" to show the mismatch.
     pub fn claimed(&self, id: BlockId, view: u64) -> String {
         let name = self.of(id);
         let own = self.by_name.get(name).filter(|_| name != "base").map_or(0, |header| header.tag);
