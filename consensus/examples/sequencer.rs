@@ -44,7 +44,8 @@ impl Wire for Retry {
 #[derive(Debug)]
 struct Sequencer {
     setup: Setup,
-    /// The leader's blocks by record number. A real engine truncates them once `Input::Stable` reports them.
+    /// The leader's blocks, keyed by log sequence number. This example keeps them forever, whereas a real engine drops
+    /// a block once `Input::Stable` has reported it.
     log: BTreeMap<Seq, Arc<Block>>,
     durable: Seq,
     decided: Height,
@@ -179,8 +180,8 @@ impl Engine for Sequencer {
     }
 }
 
-/// Checks all laws with two members. This engine cannot survive a permanent crash, and the laws do not require that of
-/// so small a group.
+/// Runs the test kit's conformance checks on a group of two members. This engine cannot survive a permanent crash, but
+/// the checks do not expect a group of two to survive one.
 pub(crate) fn check(seed: u64) {
     Subject::<Sequencer>::default().obeys_the_laws(2, seed);
 }

@@ -21,13 +21,17 @@ impl<P> Default for Blanks<P> {
 }
 
 impl<P: PartialEq> Blanks<P> {
-    /// Adds a statement that is not yet durable. The next [`Blanks::on_recorded`] gives its record's sequence number.
+    /// Adds a statement that is not yet durable. The next call to [`Blanks::on_recorded`] supplies the sequence number
+    /// of the log record that holds the statement.
     pub(crate) fn push(&mut self, key: P, statement: Unsigned) {
         self.waiting.push_back((None, key, statement));
     }
 
-    /// Adds a durable statement, replacing the one with the same key. The old statement must stay queued until now:
-    /// otherwise a crash could restore it, still unsigned, after the signer has signed later statements.
+    /// Adds a durable statement, and drops any older statement with the same key.
+    ///
+    /// The older statement must stay queued until its replacement is durable. If it were dropped sooner, the signer
+    /// could skip it and sign later statements. A crash could then restore the older statement, which the signer would
+    /// refuse.
     pub(crate) fn push_durable(&mut self, key: P, statement: Unsigned) {
         self.durable.retain(|(earlier, _)| *earlier != key);
         self.durable.push((key, statement));

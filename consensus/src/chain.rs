@@ -7,11 +7,14 @@ use std::sync::Arc;
 use witan_types::codec::encoded_length;
 use witan_types::{Block, BlockId, Header, Height, Wire as _};
 
-/// The maximum number of entries kept for slow members, who otherwise fetch sealed blocks.
+/// The maximum number of entries kept for slow members. A member that lags further behind must have its host fetch the
+/// blocks from a peer's ledger.
 const MAX_KEPT: usize = 4_096;
-/// The size limit of the whole log. The entries that are always kept may exceed it.
+/// The size limit of the whole log. The log may exceed it, because the entries that `MIN_KEPT` protects are never
+/// dropped.
 const MAX_KEPT_BYTES: usize = 8 * 1024 * 1024;
-/// This many of the newest stable entries are always kept, as are all entries above them.
+/// The number of entries that are always kept at and below the stable height. Entries above that height are always kept
+/// too.
 const MIN_KEPT: Height = 16;
 /// The maximum number of blocks in one message.
 pub(crate) const MAX_BLOCKS: usize = 64;
@@ -27,7 +30,8 @@ pub(crate) struct Entry<T = ()> {
     bytes: usize,
 }
 
-/// Entries without gaps above a stable root. Each is the child of the one below.
+/// A contiguous run of log entries. The first entry's block extends `root`, and each later block extends the one before
+/// it.
 #[derive(Clone, Debug)]
 pub(crate) struct Chain<T = ()> {
     root: (Header, BlockId),
@@ -128,8 +132,8 @@ impl<T> Chain<T> {
         held.map_or(self.root.0.height, |entry| entry.block.header.height)
     }
 
-    /// Handles a new stable block by dropping old entries beyond the limits. If the chain lacks `stable`, empties the
-    /// chain, makes `stable` the root and returns false.
+    /// Handles a new stable block. If the chain contains that block, drops the old entries that exceed the count or
+    /// size limit and returns true. Otherwise empties the chain, makes `stable` its root and returns false.
     pub(crate) fn settle_at(&mut self, stable: &Header) -> bool {
         if self.at(stable.height).is_none_or(|(_, id)| id != stable.id()) {
             *self = Chain::new(stable);
@@ -146,7 +150,7 @@ impl<T> Chain<T> {
         true
     }
 
-    /// The oldest record of an entry above the stable height.
+    /// The log sequence number of the first entry above height `stable`.
     pub(crate) fn oldest_record(&self, stable: Height) -> Option<Seq> {
         self.from(stable.saturating_add(1)).next().map(|entry| entry.seq)
     }

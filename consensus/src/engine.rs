@@ -20,7 +20,7 @@ use witan_types::{
 /// A record's sequence number in the consensus log. Numbers are consecutive from the epoch's first record.
 pub type Seq = u64;
 
-/// The maximum length of [`Setup::proposers`], per committee member.
+/// [`Setup::proposers`] holds at most `PROPOSERS_A_MEMBER * n` entries in a committee of n members.
 pub const PROPOSERS_A_MEMBER: usize = 2;
 
 /// The time since the host started, on a monotonic clock. Only differences are meaningful.
@@ -57,12 +57,14 @@ pub struct Setup {
     pub me: ValidatorIndex,
     /// This validator's key. If it is [remote](SecretKey::remote), see [`Engine::unsigned`].
     pub key: SecretKey,
-    /// The block from which the epoch starts. It counts as round, view and term 0, whatever its tag.
+    /// The block from which the epoch starts. The engine treats it as a block of round (or view, or term) 0, regardless
+    /// of the tag in its header.
     pub base: Header,
     /// The newest block that is sealed (a quorum has signed its execution result) and locally durable, initially
     /// `base`. It is the root of the block tree.
     pub stable: Header,
-    /// The seal that proves `stable` to peers, or `None` for the epoch's base.
+    /// A quorum's signatures on the execution result of `stable`, which prove that block to peers. `None` if `stable`
+    /// is the epoch's base block.
     pub stable_seal: Option<Seal>,
     /// The proposers of `stable` and of its ancestors in this epoch, newest first. The length is at most
     /// [`PROPOSERS_A_MEMBER`] times the committee size.
@@ -106,7 +108,8 @@ impl<M> Verified<M> {
     }
 }
 
-/// The reason for rejecting a message. Its sender, or the signer of the named part, has violated the protocol.
+/// The reason for rejecting a message. Either the sender has violated the protocol, or the validator that signed the
+/// invalid part of the message has.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
     /// The sender or signer is not in the committee.
@@ -131,8 +134,8 @@ pub struct Turn {
     pub parent: BlockId,
     /// The parent's time, in Unix milliseconds. The new block's time must be later.
     pub parent_time_ms: u64,
-    /// The undecided ancestors, parent first, whose transactions the payload must not repeat. They are passed as whole
-    /// blocks because only the engine still has them after a restart.
+    /// The new block's undecided ancestors, parent first. The payload must not repeat their transactions. Ids alone
+    /// would not suffice, because after a restart only the engine still has these blocks.
     pub ancestors: Vec<Arc<Block>>,
     /// If true, the host must answer at once, even with an empty payload: deciding an ancestor requires this block.
     pub at_once: bool,
@@ -211,8 +214,8 @@ pub struct Unsigned {
     /// The bytes to sign, domain included.
     #[borsh(deserialize_with = "witan_types::codec::bounded_bytes::<{ Unsigned::MAX_BYTES }, _>")]
     pub bytes: Vec<u8>,
-    /// For a HotStuff vote, the round on which the voter locks: at least the parent block's round. The signer cannot
-    /// read it from `bytes`. 0 for other statements.
+    /// For a HotStuff vote, the round on which the voter locks, which is at least the round of the block's parent. It
+    /// is passed separately because `bytes` does not contain it. For other statements it is 0.
     pub lock: u64,
 }
 
@@ -241,14 +244,16 @@ pub enum Input<E: Engine> {
     Validated(BlockId, Verdict),
     /// All records up to and including this sequence number are durable.
     Durable(Seq),
-    /// This block is sealed (a quorum has signed its execution result), and both the block and its state are locally
-    /// durable. The host reports every block of the epoch, in height order. No other input truncates the log.
+    /// A quorum has signed this block's execution result, and both the block and its state are locally durable. The
+    /// host reports every block of the epoch in this way, in height order. This is the only input that lets the engine
+    /// truncate its log.
     Stable(SealedHeader),
-    /// Whether the host has pending work. View timers run only while it does, or while the engine has an undecided
-    /// block.
+    /// Whether the host has work waiting to be ordered. View timers run only while the host has such work or the engine
+    /// has an undecided block.
     Pending(bool),
-    /// The given peer has executed more blocks, and this node is not catching up. The engine should query that peer,
-    /// because messages may have been lost and an idle engine has no timer running.
+    /// The given peer has executed more blocks than this node, and this node is not closing the distance. The engine
+    /// should ask that peer for what it has missed. An idle engine runs no timer, so it would not notice lost messages
+    /// by itself.
     Ahead(ValidatorIndex),
     /// This node is about to stop. A leader may transfer leadership, which saves the group a timeout.
     Leaving,
@@ -265,7 +270,7 @@ pub enum Input<E: Engine> {
     Signed(Unsigned, Option<Signature>),
 }
 
-/// An engine's request for a view without some members.
+/// A failure report: the engine asks the view service for a new view that excludes the suspected members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Suspicion {
     /// The number of the view that is to end.
@@ -357,7 +362,8 @@ pub trait Engine: Sized + Debug {
     type Message: Wire + Clone + Debug + Send + 'static;
     /// A write-ahead log record: state that must survive a crash.
     type Record: Wire + Clone + Debug;
-    /// A timer's id. Timers are never cancelled, so it includes a view or counter by which stale ones are ignored.
+    /// A timer's id. Timers are never cancelled, so the id includes a view or a counter that lets the engine recognize
+    /// and ignore a stale timer.
     type Timer: Wire + Copy + Ord + Debug + Send;
     /// The engine's kind; part of the signing domain.
     const KIND: EngineKind;
@@ -383,13 +389,14 @@ pub trait Engine: Sized + Debug {
     /// The blocks that a message carries: the host checks their payload (client signatures) before `step` sees them.
     fn blocks(message: &Self::Message) -> Vec<&Arc<Block>>;
 
-    /// The block that a record holds. The host checks it against other groups' recoveries (epochs imposed by an
-    /// operator).
+    /// The block that a record holds. An operator's forced recovery of another group can discard that group's blocks.
+    /// The host uses this method to detect logged blocks that depend on messages from a discarded block.
     fn recorded_block(_record: &Self::Record) -> Option<&Arc<Block>> {
         None
     }
 
-    /// Summarizes an encoded vote, timeout or view change. With `None`, the host never skips the message.
+    /// Summarizes an encoded vote, timeout or view change, so that the host can skip the message if the engine no
+    /// longer needs it. If this returns `None`, the host never skips the message.
     fn statement(_bytes: &[u8]) -> Option<Statement> {
         None
     }
@@ -404,8 +411,9 @@ pub trait Engine: Sized + Debug {
         Settled::default()
     }
 
-    /// This member's [mark](crate::marks) for linearizable reads: an upper bound on the blocks that it has helped to
-    /// decide. With `None`, the member does not answer polls for marks.
+    /// An upper bound on the height (in HotStuff, the round) of any block that this member has helped to decide. A
+    /// linearizable read polls a quorum for these bounds, called [marks](crate::marks). If this returns `None`, the
+    /// member does not answer such polls.
     fn mark(&self) -> Option<Mark> {
         None
     }
@@ -425,8 +433,8 @@ pub trait Engine: Sized + Debug {
     /// The timer whose expiry abandons the current view, or `None` if it is not running.
     fn view_timer(&self) -> Option<Self::Timer>;
 
-    /// The current failure report. As long as there is one, the host must keep submitting it to the view service (the
-    /// root group).
+    /// The engine's current report of members that seem to have failed. While this returns a report, the host must keep
+    /// submitting it to the root group, which acts as the view service.
     fn suspicion(&self) -> Option<Suspicion> {
         None
     }

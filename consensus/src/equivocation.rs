@@ -31,10 +31,11 @@ pub enum NotEvidence {
     NoConflict,
 }
 
-/// Verifies that one key signed two conflicting messages, in the order in which [`crate::engine::Evidence`] has them.
+/// Verifies that one key signed two conflicting messages. Pass the messages in the same order as in
+/// [`crate::engine::Evidence`].
 ///
 /// # Errors
-/// If the messages prove nothing.
+/// If a signature is invalid, the signers differ, or the messages do not conflict.
 pub fn verify(first: &Signed, second: &Signed) -> Result<Equivocation, NotEvidence> {
     let is_signed = |it: &Signed| Scheme::Ed25519.verify(&it.key, &it.message, &it.signature);
     if first.key != second.key || !is_signed(first) || !is_signed(second) {
@@ -106,7 +107,8 @@ fn pbft_conflict((kind, first): (u8, &[u8]), (next, second): (u8, &[u8])) -> Opt
     match (kind, next) {
         (PREPARE, PREPARE) => differs(decode(second)?).then_some("two blocks prepared at a height in a view"),
         (COMMIT, COMMIT) => differs(decode(second)?).then_some("two blocks committed at a height in a view"),
-        // The same condition as `pbft::rules::hides`, on the signed claims.
+        // A view change conflicts with an earlier commit vote if it reports the vote's height as neither decided nor
+        // prepared in the vote's view or later. `pbft::rules::hides` checks the same condition.
         (COMMIT, VIEW_CHANGE) => {
             let (next_view, claims): (u64, Claims) = decode(second)?;
             let is_reported =

@@ -19,7 +19,8 @@ fn slowdown(members: usize) -> u32 {
     u32::try_from((members / MEMBERS_PER_SLOWDOWN).clamp(1, MAX_SLOWDOWN)).unwrap_or(1)
 }
 
-/// Whether this member rebroadcasts when timer number `timer` fires. The members of a large group take turns.
+/// Whether this member should repeat its broadcast on this timer expiry. `timer` is the timer's sequence number. To
+/// limit traffic, the members of a large group take turns, so each skips some expiries.
 pub(crate) fn is_turn_to_repeat(setup: &Setup, timer: u64) -> bool {
     timer.wrapping_add(setup.me.0.into()).is_multiple_of(slowdown(setup.committee.size()).into())
 }
@@ -56,8 +57,9 @@ impl Fanout {
         self.collectors.contains(member) || (member == self.me && self.collects())
     }
 
-    /// The next few collectors after this member, in committee order. This member asks them for missed certificates.
-    /// Retransmitting its vote is not enough, because peers skip the first retransmission as redundant.
+    /// The peers that this member asks for a certificate that it has missed: the next few collectors in committee
+    /// order. The member must ask explicitly, because peers drop the first retransmission of a vote as redundant
+    /// instead of answering it with the certificate.
     pub fn neighbours(&self) -> Vec<ValidatorIndex> {
         let (after, before): (Vec<_>, Vec<_>) = self.collectors.iter().partition(|member| *member > self.me);
         after.into_iter().chain(before).take(NEIGHBOURS).collect()
@@ -107,7 +109,8 @@ impl Backoff {
         *self = Backoff { doublings: (self.doublings + 1).min(Backoff::MAX_DOUBLINGS), has_fired: true };
     }
 
-    /// Records that the awaited round, block or seal is done.
+    /// Records progress, such as a new round or a decided block. Lowers the backoff by one step, unless there has been
+    /// a retransmission since the previous call.
     pub fn on_progress(&mut self) {
         if !std::mem::take(&mut self.has_fired) {
             self.doublings = self.doublings.saturating_sub(1);

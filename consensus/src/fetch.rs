@@ -1,7 +1,9 @@
-//! Fetching of missing blocks from peers, shared by the BFT engines. A member needs every block that a quorum has
-//! certified, and all its ancestors down to the newest [stable](crate::engine::Input::Stable) block. Peers' engines
-//! drop older blocks, so the host must fetch those as *sealed* blocks, with a quorum's signatures on the execution
-//! result.
+//! Fetching of missing blocks from peers, shared by the BFT engines.
+//!
+//! A member needs every certified block, and that block's ancestors down to the member's newest
+//! [stable](crate::engine::Input::Stable) block. An engine drops the blocks below its own stable block, so it cannot
+//! serve a member that lags far behind. That member's host fetches *sealed* blocks from peers' ledgers instead. A block
+//! is sealed once a quorum has signed its execution result.
 
 use crate::engine::{Instance, Rejected, Seq, Tick};
 use crate::pacing::RateLimit;
@@ -15,13 +17,15 @@ use witan_types::{Block, BlockId, Header, Height, SignerSet, ValidatorIndex};
 
 /// The maximum number of blocks in a response to a [`Fetch`].
 pub const MAX_FETCHED_BLOCKS: usize = 16;
-/// The limit on blocks that are neither connected to the tree nor in the write-ahead log. A deeper gap is filled with
-/// sealed blocks or, if there are none, from peers once the ids of all blocks in the gap are known.
+/// The maximum number of blocks that are buffered while an ancestor is missing, not counting blocks in the write-ahead
+/// log. A member that lags further behind gets the older blocks from peers' ledgers, through its host. If no ledger has
+/// them yet, `missing_in_gap` fetches them from peers' engines.
 const MAX_DETACHED_BLOCKS: usize = 128;
-/// The maximum number of evicted blocks whose ids are remembered. Only sealed blocks can fill a deeper gap.
+/// The maximum number of evicted blocks whose ids are remembered. A member that lacks more blocks than this can catch
+/// up only from peers' ledgers.
 const MAX_EVICTED_BLOCKS: usize = 8_192;
 
-/// Asks for a block and as many of its ancestors as fit, down to a height.
+/// Asks for a block and for its ancestors above a given height, as many as fit in one response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Fetch {
     /// The block.
@@ -30,7 +34,8 @@ pub struct Fetch {
     pub above: Height,
 }
 
-/// The requested block and its ancestors, newest first. The first block's certificate thus authenticates them all.
+/// The requested block and its ancestors, newest first. Each block contains its parent's hash, so a certificate for the
+/// first block authenticates them all.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Blocks(#[borsh(deserialize_with = "bounded::<MAX_FETCHED_BLOCKS, _, _>")] pub Vec<Arc<Block>>);
 
@@ -84,7 +89,7 @@ pub(crate) struct Fetching {
     evicted: BTreeMap<(Height, BlockId), BlockId>,
     /// Missing blocks, and how often each was asked for.
     asked: BTreeMap<BlockId, usize>,
-    /// The rate limit on responses to each peer, with the greatest height served.
+    /// Limits the rate of responses to each peer, and remembers the greatest height served to that peer.
     served: RateLimit,
 }
 
@@ -126,15 +131,17 @@ impl Fetching {
         None
     }
 
-    /// Moves detached blocks into the tree where possible. If too many remain, evicts the lowest, since the host fills
-    /// the gap from below with sealed blocks. If `detached` is full, returns the height up to which sealed blocks are
-    /// needed.
+    /// Moves each detached block into the tree if its parent is there. If too many blocks remain detached, evicts the
+    /// lowest ones, because the host can fetch old blocks from peers' ledgers.
+    ///
+    /// If `detached` is full, returns the height up to which the host should fetch blocks.
     pub(crate) fn attach(&mut self, tree: &mut Tree) -> Option<Height> {
         let root = tree.root().height;
         // Ascending, so parents come first.
         self.detached.retain(|(height, id), kept| *height > root && !tree.insert(*id, kept.clone()));
         let excess = self.unrecorded().count().saturating_sub(MAX_DETACHED_BLOCKS);
-        // Never evict a block twice: it was fetched again on purpose, and the next request continues below it.
+        // Never evict a block twice. An evicted block is back only because `missing_in_gap` requested it, and it must
+        // stay so that the next request can move on to its ancestors.
         let is_evictable = |place: &(Height, BlockId), kept: &mut Kept| {
             kept.seq.is_none() && !self.evicted.contains_key(place)
         };
@@ -147,8 +154,11 @@ impl Fetching {
         self.sealed_needed()
     }
 
-    /// The block to request while the buffer of detached blocks is full. Fetching first walks down until the known ids
-    /// connect `goal` to the tree. It then fetches the evicted blocks again, bottom up, one response at a time.
+    /// The next block to request while `detached` is full.
+    ///
+    /// Fetching then takes two passes. The first walks from `goal` down to the tree, and remembers only the ids of the
+    /// blocks that do not fit in `detached`. The second fetches those blocks again, lowest first and one response at a
+    /// time, so that they can join the tree.
     fn missing_in_gap(&self, tree: &Tree, goal: BlockId) -> Option<BlockId> {
         let known = self.detached.keys().chain(self.evicted.keys()).find(|(_, id)| *id == goal);
         let (mut place, mut lowest) = (known.copied().unwrap_or((0, goal)), VecDeque::new());
@@ -177,14 +187,15 @@ impl Fetching {
         self.detached.iter().filter(|(_, kept)| kept.seq.is_none()).map(|((height, _), _)| *height)
     }
 
-    /// The height up to which sealed blocks are needed, if `detached` is full and would evict further fetched blocks.
+    /// If `detached` is full, returns the height up to which the host should fetch blocks from peers' ledgers. Fetching
+    /// those blocks into `detached` would only cause evictions.
     fn sealed_needed(&self) -> Option<Height> {
         let is_full = self.unrecorded().count() >= MAX_DETACHED_BLOCKS;
         self.unrecorded().next().filter(|_| is_full).map(|lowest| lowest.saturating_sub(1))
     }
 
-    /// The first request for each missing block, with its recipient. A block for which `may_be_coming` is true is
-    /// recorded as missing, but not requested yet.
+    /// Builds a request for each missing block that has not been requested yet, and returns the requests with their
+    /// recipients. If `may_be_coming` is true for a block, the block is only recorded as missing.
     pub(crate) fn ask(
         &mut self,
         tree: &Tree,
@@ -207,8 +218,10 @@ impl Fetching {
         requests
     }
 
-    /// Retries the request for each missing block, with the next peer. Unlike [`Fetching::ask`], this also fetches
-    /// while `detached` is full: if no block in the gap is decided, no sealed blocks will arrive to fill it.
+    /// Requests each missing block again, from the next peer.
+    ///
+    /// Unlike [`Fetching::ask`], this sends requests even while `detached` is full. The host normally fetches the
+    /// missing blocks from peers' ledgers in that case, but undecided blocks are in no ledger.
     pub(crate) fn ask_again(
         &mut self,
         tree: &Tree,
@@ -233,8 +246,9 @@ impl Fetching {
         requests
     }
 
-    /// Answers a request. Responses are rate-limited, because they can be thousands of times larger than requests. The
-    /// limit does not apply to heights up to `new_up_to` that this peer has not been served before.
+    /// Answers a fetch request. Responses are rate-limited, because they can be thousands of times larger than
+    /// requests. A request bypasses the limit if `new_up_to` exceeds every height served to this peer so far. The
+    /// response then contains only blocks above the heights already served.
     pub(crate) fn answer(
         &mut self,
         tree: &Tree,
@@ -266,7 +280,8 @@ impl Fetching {
     }
 }
 
-/// The missing block of each goal, without duplicates.
+/// For each goal, the block that `lacks` says to fetch next. If several goals need the same block, only the first of
+/// them is listed.
 fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(BlockId, Goal)> {
     let mut missing: Vec<(BlockId, Goal)> = Vec::new();
     for goal in goals {
@@ -276,9 +291,11 @@ fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(B
     missing
 }
 
-/// Builds a request to the next peer in rotation: the goal's builder, then the signers, starting after this member.
-/// This member's predecessor is thus the last signer asked. That helps a round-robin leader, whose predecessor is the
-/// proposer that failed to deliver the block.
+/// Builds a request for `block`, addressed to the next peer to try. `goal.builder` is tried first. The certificate's
+/// signers follow in committee order, starting after this member, so this member's predecessor comes last.
+///
+/// That order helps when this member is the leader. Under round-robin rotation, its predecessor proposed the missing
+/// block, and has already failed to deliver it once.
 fn next_request(
     tree: &Tree,
     me: ValidatorIndex,

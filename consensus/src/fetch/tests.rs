@@ -27,7 +27,8 @@ fn goal(block: &Block) -> Goal {
     Goal { block: block.id(), holders: [ValidatorIndex(1)].into_iter().collect(), builder: None }
 }
 
-/// Models catching up under load: old blocks arrive sealed, new ones are certified, and peers have truncated the rest.
+/// A member lags far behind a busy group. It keeps receiving newly certified blocks, but peers' engines have dropped
+/// the older ones. It must buffer only the newest blocks until its host has fetched the rest from peers' ledgers.
 #[test]
 fn a_lagging_member_keeps_only_the_newest_blocks_until_sealed_blocks_close_the_gap() {
     let chain = chain(1_000);
@@ -64,8 +65,9 @@ fn logged_blocks_are_never_evicted_and_their_missing_ancestor_is_requested() {
     assert!(tree.place(chain[999].id()).is_some());
 }
 
-/// Models a long partition in which blocks were certified but none was decided, so no sealed blocks can fill the gap.
-/// Each response has at most `per_response` blocks, and the heights in `logged` are in the write-ahead log.
+/// During a long partition, many blocks were certified but none was decided. No ledger holds these blocks, so a lagging
+/// member must fetch them from a peer's engine. Each response carries at most `per_response` blocks. The member already
+/// has the heights in `logged` in its write-ahead log.
 fn fill_a_deep_gap(per_response: usize, logged: std::ops::Range<usize>) {
     let chain = chain(1_000);
     let root = || Tree::new(&chain[0].header, chain[0].id());

@@ -22,7 +22,8 @@ pub(super) enum Claim {
 
 pub(super) enum Parsed {
     InEpoch(GroupId, Epoch, Claim),
-    /// An enrolment or a failure report. It names its epoch, and conflicts with nothing.
+    /// A transaction by which a validator asks to become a voting member, or reports failed members. It needs no
+    /// signing history, because it names its own epoch and cannot conflict with another statement.
     RootRequest,
 }
 

@@ -1,4 +1,5 @@
-//! The guard's rules for HotStuff: the engine's [`Promises`], without the conditions that need certificates.
+//! The guard's rules for HotStuff. The guard tracks the same [`Promises`] as the engine, but it sees no certificates,
+//! so it omits the checks that need them.
 
 use super::claim::decode;
 use super::{PlantedFault, Refusal, Verdict};
@@ -12,7 +13,7 @@ use witan_types::{BlockId, Hash};
 pub(super) struct Claim {
     kind: Kind,
     round: Round,
-    /// The round of the certificate that a vote locks or a timeout reports.
+    /// For a vote, the round on which the voter locks. For a timeout, the round of the QC that it reports.
     certified: Round,
 }
 
@@ -30,7 +31,8 @@ impl Claim {
     }
 }
 
-/// The round and digest of the last signed statement of a kind. An engine never requests an older statement again.
+/// The round and digest of the last signed statement of one kind. Remembering the last one is enough, because an engine
+/// never asks to have an older statement signed again.
 type Last = Option<(Round, Hash)>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
@@ -67,7 +69,8 @@ impl Signed {
                         || planted.is(PlantedFault::OrdersAfterTimeout)),
                 rules::after_order_vote(promises, round),
             ),
-            // Assume a timeout certificate for the previous round: peers check certificates, and the guard cannot.
+            // The guard sees no certificates, so it assumes that the previous round has a timeout certificate. The
+            // peers that receive this timeout check its certificates.
             Kind::Timeout => (
                 rules::may_time_out(&promises, round, certified, round.checked_sub(1)),
                 rules::after_timeout(promises, round),

@@ -9,8 +9,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use witan_types::{Hash, Height};
 
-/// The number of heights whose votes the guard remembers. An engine votes at most this far above its stable block, so
-/// every dropped vote is at a height that the engine knows to be final.
+/// The number of heights for which the guard remembers votes. An engine never votes more than this many heights above a
+/// block that it knows to be final. The guard therefore forgets a vote only when the vote's height is final.
 const KEPT_HEIGHTS: Height = WINDOW as Height;
 
 pub(super) enum Claim {
@@ -88,9 +88,12 @@ impl Signed {
         Ok(true)
     }
 
-    /// Whether a view change to `next` omits a commit vote above the decided height in `claims`. A commit vote from
-    /// view `next` itself always counts as omitted: no valid view change to `next` can report it, and it may have
-    /// overwritten the guard's record of an earlier vote.
+    /// Whether a view change to `next` fails to report a commit vote that this key has signed. Only votes above the
+    /// height `claims.decided` must be reported.
+    ///
+    /// A commit vote cast in view `next` itself always counts as unreported. A valid view change reports only earlier
+    /// views, and the guard keeps one commit vote per height, so it can no longer check any earlier vote at that
+    /// height.
     fn is_hidden_by(&self, next: View, claims: &Claims, planted: Planted<PlantedFault>) -> bool {
         let is_reported = |height: Height, view: View| {
             view < next && claims.prepared.iter().any(|it| it.block.height == height && it.view >= view)

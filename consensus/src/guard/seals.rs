@@ -6,11 +6,13 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use witan_types::{Hash, Height};
 
-/// The number of heights whose execution results the guard remembers. A node requests shares at most this far above the
-/// newest quorum-signed result on its disk, so any share that it loses in a power failure can be signed again.
+/// The number of heights for which the guard remembers the execution result that it signed.
+///
+/// A node requests signatures at most this far above the newest quorum-signed result on its disk. If the node loses a
+/// signature in a power failure, the guard therefore still remembers the result and can sign it again.
 pub const SEAL_WINDOW: Height = 64;
 
-/// The digest of the result at each height in the window.
+/// The digest of the signed execution result at each of the last `SEAL_WINDOW` heights.
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub(super) struct Signed(BTreeMap<Height, Hash>);
 

@@ -214,7 +214,8 @@ fn each_key_and_group_has_its_own_signing_history() {
 fn the_state_stays_within_its_bound() {
     let statements: Vec<_> =
         (1..200).flat_map(|n| [seal(n, 1), prepare(0, n, 1), commit(0, n, 1), vote(n, 1, 0)]).collect();
-    // Each restart decodes the state, which fails above the bound.
+    // `ask` restarts the guard before every request. The restart would fail to decode a state that had outgrown its
+    // size limit.
     assert_eq!(ask(&statements, None), vec![Ok(()); statements.len()]);
 }
 

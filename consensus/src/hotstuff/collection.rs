@@ -35,7 +35,8 @@ impl HotStuff {
         Some(self.fanout.of_vote(self.tree.place(vote.block)?.proposer, second))
     }
 
-    /// Retransmits pending messages to all members, and asks neighbours for certificates that a collector may withhold.
+    /// Bypasses the vote collector, which may be faulty: retransmits this member's pending messages to all members, and
+    /// asks a few peers for any certificates that the collector has withheld.
     pub(super) fn fall_back(&mut self) {
         let sent = self.out.send.len();
         self.resend(To::All);
@@ -47,8 +48,9 @@ impl HotStuff {
         }
     }
 
-    /// Broadcasts a newly formed certificate for `block`, if this member is the collector. The message need not wait
-    /// for an fsync, because a member counts its own vote only once the vote is durable.
+    /// Broadcasts a newly formed certificate for `block`, if this member collects that block's votes. The message need
+    /// not wait for an fsync: if the certificate contains this member's own vote, that vote was durable before it was
+    /// counted.
     pub(super) fn announce(&mut self, block: BlockId, order: Option<&OrderCertificate>) {
         let Some(place) = self.tree.place(block) else { return };
         for to in self.fanout.of_certificate(place.proposer) {

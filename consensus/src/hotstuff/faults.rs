@@ -41,15 +41,15 @@ pub enum PlantedFault {
     NewestFirst,
     /// A decided block is emitted again with its descendants.
     DecidedAgain,
-    /// A remote signer is asked before the statement's record is durable.
+    /// The remote signer is asked to sign a statement before the statement's log record is durable.
     SignsBeforeDurable,
-    /// A statement is sent although its signature is blank.
+    /// A statement is sent before the remote signer has signed it.
     SendsBlank,
-    /// A member counts its own vote although its signature is blank.
+    /// A member counts its own vote before the remote signer has signed it.
     CountsBlank,
 }
 
-/// Applies [`rules`], altered by the planted fault if there is one.
+/// The safety [`rules`] as the engine applies them. A mutation test can plant a deliberate bug in them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SafetyRules(pub(super) Planted<PlantedFault>);
 

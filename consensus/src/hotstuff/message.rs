@@ -34,8 +34,8 @@ pub enum Message {
     Fetch(Fetch),
     /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The reply to a fetch for a block that the sender does not hold, with the height up to which the sender has
-    /// dropped blocks from its tree.
+    /// The reply to a fetch if the sender does not hold the requested block. The sender's engine has dropped all blocks
+    /// up to the given height.
     Gone(Height),
 }
 

@@ -163,7 +163,8 @@ pub struct HotStuff {
     /// The highest height that was emitted as decided, or was already durable in the ledger at startup.
     emitted: Height,
     entered: Round,
-    /// At most one proposal per leader candidate: the leader is known only once the proposal's parent has arrived.
+    /// The current round's proposals, at most one from each possible leader. Several are kept because the actual leader
+    /// can be determined only once a proposal's parent block has arrived.
     held: Vec<BufferedProposal>,
     votes: Votes,
     order_votes: Votes,

@@ -35,8 +35,8 @@ pub(super) struct RunningTimers {
 }
 
 impl HotStuff {
-    /// Whether consensus has work to do: pending work at the host, an undecided block that is proposed or certified, or
-    /// this member's timeout that has not yet led to a TC.
+    /// Whether consensus has work to do. That is the case if the host has pending work, if a proposed or certified
+    /// block is undecided, or if this member has timed out and is waiting for a timeout certificate.
     fn has_work(&self) -> bool {
         let round = self.state.round();
         let certified = self.state.high_qc.round > self.decided.tag;
@@ -56,8 +56,9 @@ impl HotStuff {
         if self.running.round != Some(round) {
             self.running.round = Some(round);
             self.running.since = self.now;
-            // Capping the timeout preserves liveness: only certificates advance rounds, so one message is enough to
-            // bring a lagging member into the current round.
+            // The timeout's backoff is capped. That preserves liveness, because members do not rely on ever longer
+            // timeouts to meet in one round: a single message with the latest certificate brings a lagging member into
+            // the current round.
             let (leader, failures) = (self.leader(round), self.state.consecutive_timeouts());
             let timeout =
                 self.doubts.patience(&self.setup, round, (leader, &self.fanout, &self.backoff), failures);

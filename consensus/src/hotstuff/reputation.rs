@@ -15,8 +15,8 @@ use crate::engine::PROPOSERS_A_MEMBER;
 use std::collections::VecDeque;
 use witan_types::{BlockId, Committee, Header, SignerSet, ValidatorIndex};
 
-/// One in this many of a member's turns is a trial, which it leads even if it is skipped. Members' trials are staggered
-/// across rotations.
+/// Once in this many rotations, a member leads its round even if leader selection would otherwise skip it. Such a round
+/// is called a trial. The trials of different members are staggered across rotations.
 pub const TRIAL_TURNS: u64 = 16;
 
 /// The round-robin leader of `round` in a committee of `size`, before any skipping.
@@ -25,7 +25,8 @@ pub fn home_of(round: Round, size: usize) -> ValidatorIndex {
 }
 
 /// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes. The first
-/// substitute changes with each rotation. A trial round (see [`TRIAL_TURNS`]) has no substitutes.
+/// substitute changes with each rotation. A round that tests whether its leader has recovered (see [`TRIAL_TURNS`]) has
+/// no substitutes.
 pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = ValidatorIndex> + use<> {
     let size = size_of(committee.size());
     let turn = round / size;
@@ -38,9 +39,11 @@ pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = V
     std::iter::once(member_after(round, 0, size)).chain((0..).take(others).map(nth_other))
 }
 
-/// The members that proposed none of the last [`PROPOSERS_A_MEMBER`] * n blocks, given the chain's `proposers`, newest
-/// first. The set is empty if the epoch has fewer blocks than that. It is also empty if more than f members qualify,
-/// because they cannot all be faulty.
+/// The members that leader selection skips: those that proposed none of the last [`PROPOSERS_A_MEMBER`] * n blocks.
+/// `proposers` lists the chain's proposers, newest first.
+///
+/// Nobody is skipped while the epoch has fewer blocks than that. Nor is anybody skipped if more than f members proposed
+/// nothing, because they cannot all be faulty.
 pub fn skipped(committee: &Committee, proposers: impl Iterator<Item = ValidatorIndex>) -> SignerSet {
     let span = span_of(committee);
     let (mut active, mut seen) = (SignerSet::default(), 0_usize);
@@ -64,7 +67,8 @@ pub fn leader_of(
 ) -> ValidatorIndex {
     let skipped = skipped(committee, proposers);
     let mut eligible = candidates(round, committee).filter(|candidate| !skipped.contains(*candidate));
-    // In a trial the only candidate leads even if skipped. Otherwise at most f of the f + 1 candidates are skipped.
+    // The fallback applies only in a trial round, whose single candidate leads even if it is in `skipped`. Any other
+    // round has f + 1 candidates, of which at most f are skipped.
     eligible.next().unwrap_or_else(|| home_of(round, committee.size()))
 }
 
@@ -96,8 +100,8 @@ impl ProposerHistory {
         ProposerHistory { proposers: proposers.iter().take(span).copied().collect(), span }
     }
 
-    /// Records a new stable block. If its parent is not `last`, this member has missed blocks, and the history restarts
-    /// as at the beginning of an epoch.
+    /// Records the proposer of a new stable block. `last` is the previous stable block. If `last` is not the new
+    /// block's parent, this member has missed blocks, so the history is cleared first.
     pub(super) fn push(&mut self, header: &Header, last: BlockId) {
         if header.parent != last {
             self.proposers.clear();

@@ -116,7 +116,8 @@ impl Link {
 }
 
 /// The two-chain rule: the certified block `child` finalizes its direct `parent` if their rounds are consecutive
-/// (Jolteon, figure 2, "Commit"). Otherwise a conflicting block may have been certified in a round between them.
+/// (Jolteon, figure 2, "Commit"). If the rounds are not consecutive, a conflicting block may have been certified in a
+/// round between them.
 pub fn is_final(parent: &Link, child: &Link) -> bool {
     child.parent == parent.id && follows(child.round, parent.round)
 }

@@ -20,7 +20,7 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl HotStuff {
-    /// This member's latest statement of `kind` and its round, if the signature is still blank.
+    /// This member's latest statement of `kind`, with the statement's round, if it still awaits the remote signer.
     fn blank(&self, kind: Kind) -> Option<(Round, Unsigned)> {
         let (state, instance) = (&self.state, &self.setup.instance);
         match kind {
@@ -48,9 +48,11 @@ impl HotStuff {
         }
     }
 
-    /// The lock to declare to the signer for `vote`. The round of the block's parent is not logged, so this returns an
-    /// upper bound on that round. The bound must not exceed the QC round in any later timeout, or the signer would
-    /// refuse that timeout.
+    /// The locked round to declare to the remote signer along with `vote`.
+    ///
+    /// A vote locks on the round of its block's parent. That round is not logged, so this returns an upper bound on it.
+    /// If this member has timed out since voting, the bound is capped at the QC round that the timeout reports, because
+    /// the signer refuses a timeout whose QC is below the lock.
     fn lock_of(&self, vote: &Vote) -> Round {
         let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
         let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);
@@ -64,7 +66,8 @@ impl HotStuff {
         }
     }
 
-    /// Queues the restored unsigned statements by round and then kind, an order that the safety rules allow.
+    /// After a restart, queues the statements that are still unsigned. They are sorted by round and then by kind,
+    /// because the signer's safety rules accept them in that order.
     pub(super) fn restore_blanks(&mut self) {
         let kinds = [Kind::Proposal, Kind::Vote, Kind::OrderVote, Kind::Timeout];
         let mut blanks: Vec<_> =
@@ -73,7 +76,8 @@ impl HotStuff {
         blanks.into_iter().for_each(|(kind, (_, statement))| self.blanks.push_durable(kind, statement));
     }
 
-    /// Counts this member's own message, whose record is durable, unless its signature is blank.
+    /// Counts this member's own message, unless the message still awaits the remote signer. The caller ensures that the
+    /// message's log record is durable.
     pub(super) fn count_own(&mut self, message: Message) {
         if !is_blank(&message) || self.rules.0.is(PlantedFault::CountsBlank) {
             self.on_message(self.setup.me, message);

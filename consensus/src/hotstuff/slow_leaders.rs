@@ -46,7 +46,8 @@ impl SlowLeaders {
         let average = self.averages.entry(leader).or_default();
         *average = average.saturating_sub(*average / SMOOTHING).saturating_add(sample / SMOOTHING);
         if waited > threshold && *average > threshold {
-            // The average is kept, so once this probation ends, a single slow round triggers another.
+            // The leader's average is not reset. After this probation ends, one slow round is therefore enough to start
+            // a new probation.
             let rounds = PROBATION_ROTATIONS.saturating_mul(setup.committee.size() as u64);
             self.probation.retain(|(other, end)| *other != leader && round < *end);
             self.probation.push_back((leader, round.saturating_add(rounds)));
@@ -56,8 +57,8 @@ impl SlowLeaders {
         }
     }
 
-    /// The shortened timeout, if `leader` is on probation. `None` after more than f consecutive failed rounds, so that
-    /// liveness does not depend on the measurement.
+    /// The shortened round timeout for `leader`, if it is on probation for being slow. Returns `None` once more than f
+    /// consecutive rounds have failed, so that a wrong estimate of round times cannot break liveness.
     pub(super) fn limit(
         &self,
         setup: &Setup,
@@ -76,8 +77,9 @@ impl SlowLeaders {
         self.probation.iter().any(|(other, end)| *other == leader && round < *end)
     }
 
-    /// The average round time of the (f + 1)-th slowest leader. Byzantine members cannot raise this value above that of
-    /// the slowest honest leader, and in a uniformly slow network no leader counts as slow.
+    /// The baseline against which leaders are judged: the average round time of the (f + 1)-th slowest leader. At most
+    /// f leaders are Byzantine, so they cannot raise the baseline above the slowest honest leader's average. If the
+    /// whole network is slow, the baseline rises too, so no leader counts as slow.
     fn reference(&self, setup: &Setup) -> Duration {
         let mut averages: Vec<Duration> = self.averages.values().copied().collect();
         averages.sort_unstable_by(|one, other| other.cmp(one));

@@ -23,8 +23,8 @@ pub(super) struct Sync {
 }
 
 impl HotStuff {
-    /// The blocks that this member needs: those of the highest QC and order certificate, and the parents of the
-    /// buffered proposals.
+    /// The blocks that this member needs: the block of its highest QC, the block of its newest order certificate, and
+    /// the parent of each buffered proposal.
     fn goals(&self) -> Vec<Goal> {
         let state = &self.state;
         let goal = |round: Round, block, signatures: &QuorumSignatures, builder| {
@@ -39,7 +39,8 @@ impl HotStuff {
             let justify = &held.proposal.justify;
             goal(justify.round, justify.block, &justify.signatures, Some(held.from))
         });
-        // Parents come first, so that they are requested from the proposer, which must hold the block that it extended.
+        // If two goals name the same block, the first goal decides which peer is asked. List the parents first, because
+        // their goals name the child's proposer, which must hold the parent.
         parents.chain([certified, ordered]).flatten().collect()
     }
 
@@ -64,9 +65,11 @@ impl HotStuff {
         self.out.behind = self.out.behind.max(behind);
     }
 
-    /// Requests missing blocks that have not been requested yet. The block certified in the previous round may still be
-    /// in transit, because small votes often overtake their block. That block is requested only when the fetch timer
-    /// fires, unless a proposal extends the block or this member leads the current round.
+    /// Requests the missing blocks that have not been requested yet.
+    ///
+    /// The block certified in the previous round is an exception. Votes are small and often overtake their block, so
+    /// that block may still be in transit, and its request waits for the fetch timer. The request does not wait if the
+    /// block is needed now, because a proposal extends it or this member leads the current round.
     pub(super) fn fetch_missing(&mut self) {
         let QuorumCertificate { round: certified_in, block: certified, .. } = self.state.high_qc;
         let round = self.state.round();
@@ -108,8 +111,8 @@ impl HotStuff {
         self.out.send.extend(answer.map(|answer| (To::One(from), answer)));
     }
 
-    /// A peer no longer holds a requested block. Hints to the host that it should fetch sealed blocks up to `stable`,
-    /// which is the peer's unverified claim.
+    /// Handles a peer's reply that its engine has dropped all blocks up to height `stable`. Asks the host to fetch
+    /// those blocks from peers' ledgers instead. The height is unverified, so it is only a hint.
     pub(super) fn on_gone(&mut self, stable: Height) {
         if self.sync.fetching.is_waiting() && stable > self.decided.height {
             self.out.behind = self.out.behind.max(Some(stable));
@@ -147,8 +150,9 @@ impl HotStuff {
         self.send_certificates(member, 0);
     }
 
-    /// Sends the highest certificates. Each new `round` bypasses the rate limit once, because the group may be waiting
-    /// for `member`. Round 0 never bypasses it.
+    /// Sends this member's highest certificates to `member`, subject to a rate limit. The first call for each higher
+    /// `round` bypasses the limit, because the group may be waiting for `member` to catch up. Pass round 0 to always
+    /// apply the limit.
     fn send_certificates(&mut self, member: ValidatorIndex, round: Round) {
         let limit = (self.now, self.setup.base_timeout / 2);
         if member == self.setup.me || self.sync.catch_up_limit.new_above(member, limit, round).is_none() {
@@ -162,16 +166,17 @@ impl HotStuff {
         self.out.send.push((To::One(member), Message::Certificates(certificates)));
     }
 
-    /// Retransmits this round's messages and the last order vote, if its block is undecided. The host sends them only
-    /// once they are durable.
+    /// Retransmits this member's messages of the current round. Also retransmits its last order vote if that vote's
+    /// block is still undecided. The host holds each message back until its log record is durable.
     pub(super) fn resend(&mut self, to: To) {
         let (state, round) = (&self.state, self.state.round());
         let timeout =
             state.last_timeout.clone().filter(|timeout| timeout.round == round).map(Message::Timeout);
         let vote = state.last_vote.clone().filter(|vote| vote.round == round).map(Message::Vote);
         let order_vote = state.last_order_vote.clone().filter(|vote| vote.round > self.decided.tag);
-        // Peers that have decided the block answer a repeated order vote with certificates. If this member has no order
-        // vote to repeat (say, after a timeout), it must ask for them explicitly.
+        // A retransmitted order vote also serves as a catch-up request: peers that have decided the block reply with
+        // certificates. If this member has no order vote to retransmit (for example, because it timed out), it must ask
+        // for the certificates explicitly.
         let must_ask = order_vote.is_none() && state.high_qc.round > self.decided.tag;
         let proposal = state.last_proposed.as_ref().filter(|last| last.round == round).and_then(|last| {
             let kept = self.tree.get(last.block)?;

@@ -54,7 +54,8 @@ proptest! {
         prop_assert!(candidates.len() == 1 || !skipped.contains(leader), "outside a trial");
     }
 
-    /// On any chain, a member that is not skipped leads all its turns, so f + 1 honest members lead in any n rounds.
+    /// Whatever the chain, a member that is not skipped leads all its round-robin rounds. At most f members are skipped
+    /// and at most f are faulty, so any n consecutive rounds have at least f + 1 honest leaders.
     #[test]
     fn a_member_that_is_not_skipped_leads_all_its_turns((size, chain) in chain(), round in 0..u64::MAX / 2) {
         let committee = committee(size);
@@ -63,7 +64,8 @@ proptest! {
         prop_assert!(led.count() >= size - skipped.count());
     }
 
-    /// A trial's leader depends only on the round, so members with different chains agree on it.
+    /// In a trial round, the round-robin leader leads even if it is normally skipped. Members therefore agree on that
+    /// round's leader even if their chains differ.
     #[test]
     fn every_member_gets_trial_rounds(size in 1_usize..11, from in 0..u64::MAX / 2) {
         let committee = committee(size);
