@@ -19,18 +19,19 @@ use witan_types::{EngineKind, Epoch, Header};
 /// A member's upper bound on the blocks that it has helped to decide: a round under HotStuff, and otherwise a height.
 pub type Mark = u64;
 
-/// The highest mark of `epoch` that a ledger has reached, given its latest block `tip`.
+/// The position in `epoch` of a ledger whose latest block is `tip`: a round under HotStuff, and otherwise a height.
 pub fn reached(engine: EngineKind, epoch: Epoch, tip: &Header) -> Mark {
     match engine {
-        // The epoch's base counts as round 0, whatever its tag.
+        // A tip from another epoch, or the genesis block, counts as round 0: its `tag` is not a round of this epoch.
         EngineKind::HotStuff if tip.epoch != epoch || tip.height == 0 => 0,
         EngineKind::HotStuff => tip.tag,
         EngineKind::Pbft | EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup => tip.height,
     }
 }
 
-/// The `quorum`-th lowest of these marks, or `None` if there are too few. A Byzantine member's inflated mark is thus
-/// ignored as soon as enough others have answered.
+/// The position that a ledger must reach before a linearizable read: the `quorum`-th lowest of the positions (`marks`)
+/// that members reported. Returns `None` if fewer than a quorum have answered. Higher marks are ignored, so a Byzantine
+/// member's inflated mark has no effect once a quorum of others has answered.
 pub fn required(marks: impl IntoIterator<Item = Mark>, quorum: usize) -> Option<Mark> {
     let mut marks: Vec<Mark> = marks.into_iter().collect();
     marks.sort_unstable();

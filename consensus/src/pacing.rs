@@ -63,7 +63,8 @@ impl Doubts {
     ) -> Duration {
         let few = usize::try_from(failures).is_ok_and(|few| few <= setup.committee.max_faulty());
         let timeout = match self.failed.get(&leader).filter(|_| few) {
-            // Under vote collection a live member may seem silent, because it sends its votes only to collectors.
+            // Silence suggests a crash only if `leader` broadcasts its votes. If it sends them to a collector instead,
+            // this member may hear nothing from it although it is alive.
             Some(false) if !fanout.is_collector(leader) => setup.base_timeout / 8,
             Some(_) => setup.base_timeout / 2,
             None => backed_off(setup, failures),
@@ -111,15 +112,17 @@ pub(crate) struct RateLimit {
 }
 
 impl RateLimit {
-    /// Whether `gap` has passed since the member's interval began. If so, starts a new interval.
+    /// Whether `member` may be served, at a rate of once per `gap`. Returning true starts the next interval.
     pub(crate) fn is_due(&mut self, member: ValidatorIndex, now: Tick, gap: Duration) -> bool {
         self.new_above(member, (now, gap), 0).is_some()
     }
 
-    /// Rate-limits a request for items numbered up to `newest`. `Some(n)` allows sending `member` the items above `n`.
-    /// The first request in each interval of length `gap` gets `Some(0)`. Later requests get the highest number already
-    /// served, or `None` if no item is newer. New items thus never wait, while a flood of requests gets each item only
-    /// once per interval.
+    /// Decides which items to send in reply to `member`, where `newest` is the highest item number. `Some(n)` allows
+    /// the items above `n`, and `None` allows nothing.
+    ///
+    /// The first request in each interval of length `gap` may get all items. Later requests in the interval get only
+    /// items that the member has not been sent yet. New items thus never wait, while a flood of requests gets each item
+    /// only once per interval.
     pub(crate) fn new_above(
         &mut self,
         member: ValidatorIndex,

@@ -34,8 +34,8 @@ impl HotStuff {
         }
         let parent = self.tree.place(state.high_qc.block)?;
         let ancestors = self.tree.path_down(parent.id, self.decided.height);
-        // After a timeout, order votes may not reach a quorum, so the ancestors may become final only through this
-        // block, by the two-chain rule.
+        // Order votes are the second voting phase, which normally makes a block final. After a timeout they may not
+        // reach a quorum. The undecided ancestors then need a new block, to become final by the two-chain rule.
         let needed =
             state.opening_tc().is_some() || state.high_qc.round <= state.promises.highest_timeout_round;
         Some(Turn {
@@ -84,7 +84,7 @@ impl HotStuff {
         self.on_qc(proposal.justify.clone());
         let (round, last_vote) = (self.state.round(), self.state.last_vote.as_ref());
         if proposal.round() < round {
-            // Too late to vote, but this may be a certified block that is being fetched.
+            // It is too late to vote for this proposal. Offer its block to the fetcher, which may be waiting for it.
             self.sync.fetching.offer(id, &proposal.block);
             if !rules::follows(round, proposal.round()) {
                 self.send_catch_up(from);
@@ -173,8 +173,9 @@ impl HotStuff {
         self.persist_and_send(Kind::Vote, Message::Vote(vote));
     }
 
-    /// Casts an order vote for the highest certified block, unless the block is decided or this member has timed out in
-    /// its round or a later one. The raised lock is persisted first.
+    /// Casts an order vote (a second-phase vote) for the highest certified block, unless the block is decided or this
+    /// member has timed out in the block's round or later. The vote locks this member on that round, and the lock is
+    /// persisted before the vote is sent.
     pub(super) fn try_order_vote(&mut self) {
         let QuorumCertificate { round, block, .. } = self.state.high_qc;
         let promises = self.state.promises;
@@ -249,8 +250,9 @@ impl HotStuff {
         }
     }
 
-    /// Uses a vote to detect lag. An author that repeats a stale vote, or is more than one round behind, is sent this
-    /// member's certificates. An author that is more than one round ahead is asked for its certificates.
+    /// Starts catch-up if a vote shows that either side is lagging. If the voter repeats a stale vote or is more than
+    /// one round behind, this member sends it certificates. If the voter is more than one round ahead, this member asks
+    /// it for certificates.
     fn detect_lag(&mut self, from: ValidatorIndex, vote: &Vote, counted: &Counted, is_old: bool) {
         let round = self.state.round();
         if vote.round > round.saturating_add(1) {
@@ -260,9 +262,11 @@ impl HotStuff {
         }
     }
 
-    /// Requests a QC whose votes may have been lost. An order vote implies that its author holds the round's QC, but a
-    /// single order vote has often just overtaken the votes. This member therefore waits for f + 1 order votes, at
-    /// least one of them honest. It asks only the last sender, so it makes at most one request per round.
+    /// Asks a peer for the round's QC, in case the votes that form it were lost on the way to this member.
+    ///
+    /// An order vote (a second-phase vote) shows that its author holds the QC. One order vote is weak evidence of loss,
+    /// because it often just overtakes the first-phase votes. This member therefore waits for f + 1 order votes, of
+    /// which at least one is honest. It asks only the last sender, so it makes at most one request per round.
     fn ask_for_certificate(&mut self, from: ValidatorIndex, vote: &Vote) {
         let voters = self.order_votes.count(vote.round, vote.block);
         if vote.round >= self.state.round() && voters == self.setup.committee.max_faulty().saturating_add(1) {
@@ -291,7 +295,7 @@ impl HotStuff {
         if let Some(tc) = self.timeouts.certify(round, quorum) {
             self.on_tc(tc);
         } else if self.timeouts.authors(round).len() > self.setup.committee.max_faulty() {
-            // Join f + 1 timeouts: at least one honest member has timed out, so there is no point in waiting longer.
+            // More than f members have timed out, so at least one honest member has. Join them without waiting longer.
             self.time_out();
         }
     }
@@ -309,8 +313,9 @@ impl HotStuff {
         self.accuse(from, conflict, part(first), part(second));
     }
 
-    /// Detects a lock violation: an order vote for round r, and a timeout in round r or later that reports a QC below
-    /// r. An honest member never signs both, in either order.
+    /// Checks an order vote (a second-phase vote) against its author's timeouts. An order vote in round r locks the
+    /// author on that round's QC. An honest member therefore never signs, before or after, a timeout for round r or
+    /// later that reports an older QC.
     fn check_order_vote(&mut self, from: ValidatorIndex, vote: &Vote) {
         let conflicting =
             self.timeouts.at_or_above(vote.round, from).find(|signed| signed.high_round < vote.round);

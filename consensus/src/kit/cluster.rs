@@ -68,19 +68,20 @@ struct Node<E: Engine> {
     newest_turn: u64,
     /// The last height that was decided or fetched. A restart resets it to `durable`.
     last_decided: Height,
-    /// The height reached by fetching sealed blocks. The engine's own decisions up to this height may still arrive,
-    /// because outputs wait for an fsync.
+    /// The height up to which the host has fetched final blocks from peers, bypassing the engine. The engine's outputs
+    /// wait for an fsync, so its decisions for these heights may still reach the host afterwards.
     fetched: Height,
     /// The height up to which the ledger has executed and flushed blocks.
     durable: Height,
     stable: Header,
     stable_seal: Option<Seal>,
     commitments: BTreeMap<String, String>,
-    /// Whether a suspicion is on its way to the view service.
+    /// Whether this member's report of failed peers is on its way to the service that assigns primary-backup views.
     is_reporting: bool,
 }
 
-/// Simulated members of one engine, with their hosts and a view service. It panics when a safety law is broken.
+/// A simulated group that runs one engine, including the members' hosts and the service that assigns primary-backup
+/// views. It panics when a safety property is violated.
 pub struct Cluster<E: Engine> {
     subject: Subject<E>,
     view: View,
@@ -246,7 +247,7 @@ impl<E: Engine> Cluster<E> {
                 }
             }
             Event::Drafted { node, life, turn, number } => {
-                // A later turn replaces an earlier one.
+                // Answer only the node's latest payload request, and only if the node has not crashed since.
                 if self.nodes[node].life == life && self.nodes[node].newest_turn == number {
                     self.answer(node, turn);
                 }
@@ -282,7 +283,8 @@ impl<E: Engine> Cluster<E> {
         true
     }
 
-    /// Simulates the root group, which answers a valid suspicion with a new view.
+    /// Simulates the service that assigns primary-backup views (the root group, in a real network). When `node` validly
+    /// reports peers as failed, the service issues a new view.
     fn change_view(&mut self, node: usize, suspicion: &Suspicion) {
         self.nodes[node].is_reporting = false;
         let is_valid = suspicion.view == self.view.number && (suspicion.has_block || self.chain.is_empty());
@@ -458,14 +460,14 @@ impl<E: Engine> Cluster<E> {
             assert_eq!(self.chain.get(&(header.height - 1)).map(Header::id), Some(header.parent), "a chain");
         }
         host.durable = host.durable.max(header.height.saturating_sub(self.choices.below(3)));
-        // Like a real host, limit the number of unsealed blocks.
+        // Like a real host, limit how far decisions run ahead of the last checkpoint (`stable`).
         let is_far = header.height > host.stable.height + 8;
         if self.choices.once_in(4) || is_far {
             self.stabilise(node);
         }
     }
 
-    /// Schedules the node's flushed blocks to become stable.
+    /// Schedules a checkpoint (`Input::Stable`) for the blocks that the node has flushed.
     fn stabilise(&mut self, node: usize) {
         let host = &self.nodes[node];
         if self.stabilises && host.durable > host.stable.height {
@@ -475,8 +477,8 @@ impl<E: Engine> Cluster<E> {
         }
     }
 
-    /// Simulates the host's catch-up after peers have truncated blocks that the engine needs. The host fetches sealed
-    /// blocks, or only the seals of blocks that are already in its ledger.
+    /// Simulates the host's catch-up after peers have truncated blocks that the engine needs. The host fetches each
+    /// block with its seal (a quorum's signatures on the execution result), or only the seal if it has the block.
     fn catch_up_by_seals(&mut self, node: usize, height: Height) {
         let highest_stable = self.nodes.iter().map(|node| node.stable.height).max().unwrap();
         let header = self.chain.get(&height.min(highest_stable)).cloned();
@@ -490,7 +492,7 @@ impl<E: Engine> Cluster<E> {
         self.make_stable(node, &header);
     }
 
-    /// Reports each block up to `header` to a member as stable.
+    /// Tells a member that each block up to `header` is stable: durable, with an execution result signed by a quorum.
     fn make_stable(&mut self, node: usize, header: &Header) {
         let heights = self.nodes[node].stable.height + 1..=header.height;
         let headers: Vec<Header> = self.chain.range(heights).map(|(_, header)| header.clone()).collect();

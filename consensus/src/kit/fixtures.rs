@@ -53,7 +53,8 @@ pub fn instance() -> Instance {
     Instance { chain: ChainId(sha256(&[b"a test"])), group: GroupId(3), epoch: Epoch(2) }
 }
 
-/// The base block, which is the last of the previous epoch. Engines must not mistake its tag for a current round.
+/// The last block of the previous epoch, from which the tests start. Its `tag` (round or term) is non-zero, to catch an
+/// engine that mistakes the tag for a round of the current epoch.
 pub fn base() -> Header {
     let Instance { chain, group, .. } = instance();
     Header {
@@ -87,7 +88,8 @@ pub fn setup<E: Engine>(place: usize, size: usize, scheme: Scheme, seed: u64) ->
     }
 }
 
-/// Seals a header with valid signatures of all `size` members, since engines may send the seal to peers as proof.
+/// Adds a seal to `header`: the signatures of all `size` members on the block's execution result. The signatures must
+/// be valid, because engines may send the seal to peers as proof of finality.
 pub fn sealed(header: &Header, size: usize, scheme: Scheme) -> SealedHeader {
     let outcome = Outcome {
         chain: header.chain,

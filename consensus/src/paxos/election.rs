@@ -12,8 +12,8 @@ use std::sync::Arc;
 use witan_types::{Block, Height, ValidatorIndex};
 
 impl Paxos {
-    /// Asks whether a majority lacks a leader, as in Raft's pre-vote. Otherwise a member that can send but not receive
-    /// would preempt every leader.
+    /// Asks whether a majority lacks a leader, as in Raft's pre-vote. Without this step, a member that can send but not
+    /// receive would keep starting higher ballots and preempt every leader.
     pub(super) fn probe(&mut self) {
         self.role = Role::Probing(BTreeSet::new());
         self.log.out.send.push((To::All, Message::Probe(self.log.acceptor.chosen())));
@@ -72,7 +72,8 @@ impl Paxos {
             return;
         }
         self.log.promise(ballot);
-        // The candidate gets time to finish. It counts as the leader only once it proposes.
+        // Restart the election timer, to give the candidate time to finish phase one. This member treats the candidate
+        // as its leader only once the candidate proposes.
         if ballot > promised {
             self.role = Role::Following(None);
             self.pacemaker.restart_wait();

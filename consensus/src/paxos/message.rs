@@ -16,7 +16,8 @@ const MAX_ROUND: u64 = 1 << 62;
 /// A message between members.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
-    /// Phase two.
+    /// A pre-vote: asks whether the receiver also lacks a leader. Carries the height of the sender's last chosen block.
+    /// Neither side promises anything.
     Replication(replication::Message<Ballot>),
     /// A pre-vote: asks whether the receiver also lacks a leader. It has the sender's chosen height, and binds nobody.
     Probe(Height),
@@ -42,7 +43,7 @@ pub struct Promise {
     pub accepted: Vec<(Ballot, Arc<Block>)>,
     /// Whether more blocks follow.
     pub has_more: bool,
-    /// The highest block that the sender knows as chosen.
+    /// The highest block that the sender knows to be chosen.
     pub chosen: Point,
 }
 

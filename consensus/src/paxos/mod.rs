@@ -135,7 +135,7 @@ impl Engine for Paxos {
                 }
             }
             Input::Pending(pending) => self.log.pending = pending,
-            // A leader answers a probe with a heartbeat.
+            // Probe the peer that is ahead. If that peer leads, it answers with a heartbeat, which starts catch-up.
             Input::Ahead(member) => self.log.send(member, Message::Probe(self.log.acceptor.chosen())),
             Input::Leaving => self.hand_over(),
             Input::Disconnected(member) if matches!(self.role, Role::Following(Some(it)) if it == member) => {

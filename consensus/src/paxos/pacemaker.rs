@@ -147,7 +147,8 @@ impl Paxos {
             let timer = Timer::Election(pacemaker.election.start());
             return self.log.out.timers.push((timer, left.max(Duration::from_millis(1))));
         }
-        // Probes do not back off, so a group recovers quickly from a long time without a majority.
+        // Only a failed phase one lengthens the timeout; a failed pre-vote does not. The timeout thus stays short while
+        // no majority is reachable, and the group elects a leader quickly afterwards.
         pacemaker.failures =
             pacemaker.failures.saturating_add(matches!(self.role, Role::Preparing(_)).into());
         pacemaker.is_leaderless = false;

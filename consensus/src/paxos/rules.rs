@@ -34,11 +34,13 @@ pub fn can_report(root: Height, known: Height) -> bool {
     root <= known
 }
 
-/// The block that a new leader must propose as the child of `parent`, given each reported proposal of that height as
-/// `(ballot, parent, block)` (Lamport, P2c; `pmax` in van Renesse and Altinbuken, section 2.4).
+/// Selects the block that a new leader must propose as the child of `parent` (Lamport, P2c; `pmax` in van Renesse and
+/// Altinbuken, section 2.4). `reported` lists the proposals accepted at the child's height, as
+/// `(ballot, parent, block)`.
 ///
-/// Selects the child of `parent` with the highest ballot. No other block can have been chosen, because a chosen block's
-/// parent was chosen too. With `None`, the leader may propose new blocks from this height on.
+/// Among the children of `parent`, the highest ballot wins. A block with a different parent cannot have been chosen,
+/// because the parent of a chosen block is also chosen. Returns `None` if no child was reported. The leader may then
+/// propose new blocks from this height on.
 pub fn select<Id: PartialEq, V>(parent: &Id, reported: impl Iterator<Item = (Ballot, Id, V)>) -> Option<V> {
     reported.filter(|(_, of, _)| of == parent).max_by_key(|(ballot, _, _)| *ballot).map(|(_, _, block)| block)
 }

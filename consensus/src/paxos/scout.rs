@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_types::{Block, Height, ValidatorIndex};
 
-/// The maximum number of blocks in one acceptor's report. Logs are truncated long before they reach it.
+/// The maximum number of accepted blocks that one acceptor may report in phase one. Truncation keeps an acceptor's log
+/// far shorter than this limit.
 const MAX_REPORTED: usize = 65_536;
 
 #[derive(Clone, Debug, Default)]
@@ -23,7 +24,7 @@ struct Report {
 /// One run of phase one. The name is from van Renesse and Altinbuken.
 #[derive(Clone, Debug)]
 pub(super) struct Scout {
-    /// The candidate's chosen height at the start.
+    /// The height of the candidate's last chosen block when phase one began. Acceptors report the blocks above it.
     above: Height,
     reports: BTreeMap<ValidatorIndex, Report>,
     planted: Planted<PlantedFault>,
@@ -34,7 +35,7 @@ impl Scout {
         Scout { above, reports: BTreeMap::new(), planted }
     }
 
-    /// The height above which a member has yet to report, unless its report is complete.
+    /// The height above which the next page of `member`'s accepted blocks starts, or `None` if all pages have arrived.
     pub(super) fn next_page(&self, member: ValidatorIndex) -> Option<Height> {
         let Some(report) = self.reports.get(&member) else { return Some(self.above) };
         (!report.is_complete).then_some(self.above.saturating_add(report.accepted.len() as Height))
@@ -58,7 +59,7 @@ impl Scout {
         self.complete().count() + 1 + usize::from(self.planted.is(PlantedFault::TooFewPromises)) >= quorum
     }
 
-    /// The blocks that the acceptors know as chosen.
+    /// The highest chosen block known to each acceptor that has finished reporting.
     pub(super) fn chosen(&self) -> impl Iterator<Item = Point> {
         self.complete().filter_map(|report| report.chosen)
     }

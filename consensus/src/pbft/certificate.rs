@@ -39,7 +39,7 @@ pub(super) const MAX_FINAL_BYTES: usize = MAX_PREPARED_BYTES + Seal::MAX_BYTES;
 pub struct PreparedCertificate {
     /// The view.
     pub view: View,
-    /// The block's header. The prepares sign its hash, so it also proves the block's parent.
+    /// The block's header. The prepares sign the header's hash, so the certificate also proves the block's parent.
     pub header: Header,
     /// The voters and their signatures.
     pub signatures: QuorumSignatures,
@@ -96,7 +96,8 @@ impl FinalCertificate {
         }
     }
 
-    /// Checks the signatures. `step` checks separately that [`Finality::Base`] is claimed only for the base block.
+    /// Checks the signatures. [`Finality::Base`] has none, so the engine's `step` checks later that such a certificate
+    /// names the block that the epoch starts from.
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         let Instance { chain, group, epoch } = *verifier.instance;
         match &self.finality {

@@ -21,7 +21,8 @@ impl Pbft {
         match &message {
             Message::Prepare(Prepare { vote, .. }) | Message::Commit(vote) if self.fanout.collects() => {
                 if vote.block.height == self.decided.height.saturating_add(1) {
-                    // Restart the resend timer, so that the collector has a full period before the vote is broadcast.
+                    // The resend timer broadcasts the vote when it fires. Restart it, so that the leader first has a
+                    // full period to collect the votes.
                     self.running.resend = None;
                 }
                 let recipients = self.fanout.of_vote(self.collector(vote.view, vote.block.height), None);
@@ -31,7 +32,8 @@ impl Pbft {
         }
     }
 
-    /// Retransmits pending messages to all members, and asks neighbours for certificates that a collector may withhold.
+    /// Retransmits pending messages to all members. Also asks a few peers for certificates, because the leader that
+    /// collects the votes may have withheld a certificate from this member.
     pub(super) fn fall_back(&mut self) {
         let sent = self.out.send.len();
         self.resend(To::All);
@@ -43,8 +45,8 @@ impl Pbft {
         }
     }
 
-    /// Broadcasts a newly formed certificate, if this member is the collector. The message need not wait for an fsync,
-    /// because a member counts its own vote only once the vote is durable.
+    /// Broadcasts a newly formed certificate, if this member collects the votes for `height`. The message need not wait
+    /// for an fsync: if the certificate contains this member's vote, that vote was durable before it was counted.
     pub(super) fn announce(&mut self, view: View, height: Height, certificate: impl FnOnce() -> Message) {
         let recipients = self.fanout.of_certificate(self.collector(view, height));
         if !recipients.is_empty() {
@@ -59,14 +61,15 @@ impl Pbft {
         for (signer, signature) in certificate.signatures.iter() {
             self.count(Kind::Prepare, signer, &Vote { view, block, signature });
         }
-        // The tally ignores an equivocator's second vote and may miss the quorum, so keep the certificate itself.
+        // Store the certificate too, because the tally may be unable to rebuild it. If a signer's vote for a different
+        // block arrived first, the tally ignores this signature and may fall short of a quorum.
         if view == self.promises.view && (self.decided.height + 1..=self.window_end()).contains(&block.height)
         {
             self.prepared.insert(block.height, certificate);
         }
     }
 
-    /// The signatures of a collector's prepared certificate for this block.
+    /// The signatures of the prepared certificate for `block` in `view`, if this member was sent that certificate.
     pub(super) fn collected(&self, view: View, block: Point) -> Option<QuorumSignatures> {
         let certificate = self.prepared.get(&block.height)?;
         ((certificate.view, point(&certificate.header)) == (view, block))

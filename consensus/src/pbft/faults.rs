@@ -39,7 +39,8 @@ pub enum PlantedFault {
     NewestFirst,
     /// A decided block is emitted again with its descendants.
     DecidedAgain,
-    /// A member votes for re-proposed blocks beyond its window, and truncates its report to the window's size.
+    /// A member votes for re-proposed blocks above its high water mark. Its view change then omits the votes that do
+    /// not fit.
     VoteBeyondWindow,
     /// A remote signer is asked to sign a message before the message's log record is durable.
     SignsBeforeDurable,

@@ -35,9 +35,11 @@ pub enum Message {
     Blocks(Blocks),
     /// The sender does not hold the requested block. Carries the height up to which the sender has pruned its blocks.
     Gone(Height),
-    /// The prepares that a leader has collected. Never sent to releases up to 0.1.1, which cannot decode this variant.
+    /// A prepared certificate, which the leader of a large group forms from the members' prepares. It is never sent to
+    /// peers that run release 0.1.1 or older, because they cannot decode this variant.
     Prepared(PreparedCertificate),
-    /// A leader's prepare that conflicts with the decided block. Sent only to collectors, to expose equivocation.
+    /// A leader's prepare that conflicts with the decided block, forwarded to expose the leader's equivocation. It is
+    /// sent only in large groups, to the peers that support vote collection.
     Rival(Vote),
 }
 
@@ -195,7 +197,8 @@ impl Message {
     }
 }
 
-/// Checks that a block belongs to this instance and has tag 0. A view in the tag would change a re-proposed block's id.
+/// Checks that a block belongs to this instance and that its `tag` is 0. Other engines store the round or term there.
+/// PBFT cannot store the view, because a block must keep its id when a later view re-proposes it.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag != 0 {
         return Err(Rejected::Inconsistent("a block with a non-zero tag"));

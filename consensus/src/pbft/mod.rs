@@ -147,8 +147,8 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// An old view-change or new-view record holds back log truncation. It is therefore rewritten at the end of the log
-/// once it trails the oldest needed block or vote record by more than this many records.
+/// An old view-change or new-view record prevents log truncation, so it is copied to the end of the log. The copy is
+/// made once it would let truncation advance by more than this many records.
 const REWRITE_AFTER: Seq = 512;
 
 /// A buffered proposal, kept until its height is decided or its view ends.
@@ -198,7 +198,7 @@ pub struct Pbft {
     held: BTreeMap<Height, BufferedProposal>,
     prepares: Votes,
     commits: Votes,
-    /// The view's prepared certificates that collectors have sent, within the window.
+    /// The prepared certificates received from leaders in the current view, for heights up to the high water mark.
     prepared: BTreeMap<Height, PreparedCertificate>,
     proposals: Proposals,
     fanout: Fanout,
@@ -209,7 +209,8 @@ pub struct Pbft {
     failures: u64,
     doubts: Doubts,
     accused: Accused,
-    /// Limits how often each member is sent catch-up certificates. `hello_limit` does the same for requests.
+    /// Limits how often this member sends catch-up certificates to each peer. `hello_limit` limits how often it asks
+    /// each peer for them.
     catch_up_limit: RateLimit,
     hello_limit: RateLimit,
     running: RunningTimers,
@@ -490,12 +491,13 @@ impl Pbft {
         if self.promises.is_active() { view } else { view.saturating_sub(1) }
     }
 
-    /// Completes stateless verification: [`Finality::Base`] has no signatures, so it must name this epoch's base block.
+    /// Checks that a certificate with [`Finality::Base`], which has no signatures, names the block that this epoch
+    /// starts from. Stateless verification cannot check this, because it does not know that block.
     fn matches_base(&self, certificate: &FinalCertificate) -> bool {
         certificate.finality != Finality::Base || certificate.header.id() == self.base
     }
 
-    /// Makes the certificate's block the target to decide, if it is the highest final block known.
+    /// Records the certificate's block as `target`, the block to decide up to, unless a higher final block is known.
     fn on_final(&mut self, certificate: FinalCertificate) {
         if self.matches_base(&certificate) {
             let (block, holders) = (certificate.point(), certificate.holders());
@@ -510,7 +512,8 @@ impl Pbft {
         }
     }
 
-    /// Once the target and its ancestors have all arrived, emits them as decided, oldest first and each only once.
+    /// Emits the highest known final block (`target`) and its ancestors as decided, once all of them have arrived. Each
+    /// block is emitted only once, oldest first.
     fn advance_decided(&mut self) {
         let Some(Target { block, finality, .. }) = self.target.clone() else { return };
         let path = self.tree.path_down(block.id, self.decided.height);
@@ -573,7 +576,8 @@ impl Pbft {
         self.truncate();
     }
 
-    /// Tells the host the oldest log record still needed, after rewriting old view records (see [`REWRITE_AFTER`]).
+    /// Tells the host the oldest log record that is still needed. First copies old view-change and new-view records to
+    /// the end of the log, so that they do not hold back truncation (see [`REWRITE_AFTER`]).
     fn truncate(&mut self) {
         let heights =
             [self.tree.oldest_record(), self.fetching.oldest_record(), self.promises.oldest_height_record()];

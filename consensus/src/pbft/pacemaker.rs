@@ -14,11 +14,12 @@ pub const TURN_HEIGHTS: Height = 32;
 /// The engine's timers. The progress and resend timers restart with each decision.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Starts a view change, unless a block above this height has become final.
+    /// When it fires, the member starts a view change, unless a block above the given height has become final.
     Progress(View, Height),
-    /// Requests the next view, unless this view has been entered.
+    /// When it fires, the member requests the next view, unless it has entered the given view by then.
     NewView(View),
-    /// Retransmits this member's pending view change, or its votes in the view above this height.
+    /// Retransmits this member's pending view change or, if there is none, its votes in the given view for blocks above
+    /// the given height.
     Resend(View, Height),
     /// Requests missing blocks from another member.
     Fetch,
@@ -87,7 +88,8 @@ impl Pbft {
         above.any(|(_, slot)| slot.prepared().map(|(view, _)| view) == view || slot.committed_in() == view)
     }
 
-    /// Whether the requested view is needed: this member has undecided votes, or a peer requests at least that view.
+    /// Whether this member's pending view change must still complete. It must if this member has voted for undecided
+    /// blocks, or if a peer requests the same view or a later one.
     fn is_view_change_needed(&self) -> bool {
         let is_promised =
             self.promises.slots.last_key_value().is_some_and(|(height, _)| *height > self.decided.height);
@@ -95,8 +97,9 @@ impl Pbft {
         is_promised || others.map(|(_, change)| change.view).any(|view| view >= self.promises.view)
     }
 
-    /// Advances the clock, and charges time spent waiting for a decision to the leader's turn. The wait for the first
-    /// decision after a failed view is attributed to the network instead, unless the leader is known to be slow.
+    /// Advances the clock. Time spent waiting for a decision counts against the leader's time limit. Between a failed
+    /// view and the next decision, the network may be to blame, so that time counts only if the leader is already known
+    /// to be slow.
     pub(super) fn advance_clock(&mut self, now: Tick) {
         let is_first = self.now == Tick::default(); // The clock is unknown before the first step.
         let counts = self.failures == 0 || self.left_for_slow_leader().is_some();
@@ -142,8 +145,9 @@ impl Pbft {
         }
     }
 
-    /// The highest height known to be final, even if the block has not arrived. A rise counts as progress, so that a
-    /// member that only lacks blocks stays in a working view. If it left, it could not vote until the others left too.
+    /// The highest height known to be final, even if its block has not arrived. The progress timer restarts when this
+    /// height rises, so a member that merely lacks blocks does not leave a working view. A member that left alone could
+    /// not vote again until the others changed view too.
     pub(super) fn newest_final(&self) -> Height {
         self.target.as_ref().map_or(self.decided.height, |target| target.block.height)
     }

@@ -31,7 +31,8 @@ pub struct Claim {
     pub view: View,
 }
 
-/// The signed part of a view change. It excludes the certificates, so that a quorum's claims fit in a new view.
+/// The signed part of a view change: the blocks that a member claims are decided and prepared. The signature excludes
+/// their certificates, so a new-view message can carry a quorum's claims without repeating each member's certificates.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Claims {
     /// The member's newest decided block.
@@ -151,7 +152,7 @@ pub struct NewView {
     /// The members' claims, ascending by author.
     #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
     pub signatories: Vec<Signatory>,
-    /// The proof of the highest decided block claimed.
+    /// The certificates that prove the members' claims of prepared blocks at heights above `decided`.
     pub decided: FinalCertificate,
     /// The prepared certificates for the claims above `decided`.
     #[borsh(deserialize_with = "bounded::<MAX_PROOFS, _, _>")]
@@ -211,7 +212,8 @@ impl NewView {
         leader_of(view, decided.height.saturating_add(1), size)
     }
 
-    /// The reports for the safety rules. Claims at or below the starting block need no certificate and may be dropped.
+    /// Converts the members' claims to the form that the safety rules use, omitting claims that have no certificate. In
+    /// a valid message, that affects only claims at or below the view's starting block.
     pub(super) fn reports(&self) -> Vec<Report> {
         let links = self.prepared.iter().map(|proof| proof.prepared().link);
         let links: BTreeMap<Point, Link> = links.map(|link| (link.point(), link)).collect();
@@ -224,7 +226,8 @@ impl NewView {
         self.signatories.iter().map(report).collect()
     }
 
-    /// Checks that a quorum signed, that `decided` is the highest decision claimed, and that higher claims are proven.
+    /// Checks that a quorum signed view changes, and that `decided` is the highest decided block that they report.
+    /// Every prepared block that they report above `decided` must have a valid certificate.
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         let authors: Vec<ValidatorIndex> =
             self.signatories.iter().map(|signatory| signatory.author).collect();

@@ -1,7 +1,8 @@
-//! Detection of an equivocating leader under vote collection, where only the leader itself sees all prepares.
+//! Detects an equivocating leader in a large group. There, members send their prepares only to the leader, so they
+//! cannot see whether they all received the same proposal.
 //!
-//! If a member decides a leader's block after receiving a different (*rival*) proposal from that leader for the same
-//! height, it forwards the leader's signed prepare for the rival to the other members.
+//! A member finds out when it decides a leader's block but holds a different (*rival*) proposal from that leader for
+//! the same height. The member then forwards the leader's signed prepare for the rival to the other members.
 
 use super::certificate::Kind;
 use super::message::{Message, Vote};
@@ -11,8 +12,8 @@ use super::{Pbft, leader_of};
 use std::collections::BTreeMap;
 use witan_types::{Height, ValidatorIndex};
 
-/// The number of decided heights whose proposals are kept. A rival can be forwarded many heights late, because the
-/// member that received it lags until its resend timer fires.
+/// The number of decided heights whose proposals are kept to detect equivocation. A member that was sent a conflicting
+/// proposal stalls until its resend timer fires, so it may forward that proposal many heights late.
 const KEPT_HEIGHTS: Height = 256;
 
 /// The leaders' signed prepares for their own proposals, kept to detect equivocation. Used only in large groups.
@@ -29,8 +30,8 @@ impl Proposals {
         self.prepares.keep_from(decided.saturating_sub(KEPT_HEIGHTS), oldest_view);
     }
 
-    /// Returns the proposer's prepare for a different block at the height of `decided`. Skips views up to the last view
-    /// for which such a prepare was returned.
+    /// Returns a prepare by `proposer` that conflicts with the `decided` block. To bound the traffic, each prepare
+    /// returned for a proposer must be from a later view than the previous one.
     fn take_rival(&mut self, decided: Point, proposer: ValidatorIndex) -> Option<Vote> {
         let is_new = |view: View| self.exposed.get(&proposer).is_none_or(|exposed| view > *exposed);
         let mut prepares = self.prepares.at(decided.height, proposer);
@@ -45,7 +46,7 @@ impl Pbft {
         leader_of(prepare.view, prepare.block.height, self.setup.committee.size())
     }
 
-    /// Keeps a counted prepare if it is the leader's.
+    /// In a large group, stores `prepare` if its author is the leader, so that a conflicting proposal can be detected.
     pub(super) fn remember_proposal(&mut self, author: ValidatorIndex, prepare: &Vote) {
         if self.setup.committee.is_large() && author == self.proposer(prepare) {
             self.proposals.prepares.add(author, prepare);
@@ -58,8 +59,8 @@ impl Pbft {
         }
     }
 
-    /// Reports evidence if a leader's prepare conflicts with that leader's stored proposal. Proposals are kept longer
-    /// than tallied votes.
+    /// Reports equivocation if a leader's prepare conflicts with that leader's stored proposal. Proposals are kept
+    /// longer than tallied votes, so this check also catches a prepare that arrives too late for the tally.
     pub(super) fn check_proposal(&mut self, prepare: &Vote) {
         let leader = self.proposer(prepare);
         let conflicts = |known: &&Vote| known.view == prepare.view && known.block != prepare.block;

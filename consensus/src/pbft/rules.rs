@@ -97,8 +97,9 @@ pub fn window_end(stable: Height, window: usize) -> Height {
     stable.saturating_add(window as Height)
 }
 
-/// Whether one view-change report has room for all of a member's commit votes above a final block; `commits` is their
-/// number. An omitted vote may have helped to decide a block, which a new view could then replace.
+/// Whether a member's commit votes fit in one view-change message. `commits` counts its votes above the final block
+/// that the message reports. No vote may be omitted: it may have helped to decide a block, and a new view that is
+/// unaware of that block could replace it.
 pub fn may_report(commits: usize, window: usize) -> bool {
     commits <= window
 }
@@ -129,8 +130,9 @@ pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     Some((start, chosen))
 }
 
-/// Whether a member's report for view `next` omits the commit vote that the member cast in the earlier `view`. Until it
-/// has decided that vote's height, an honest member always reports a block prepared there in `view` or later.
+/// Whether a member's view-change `report` for view `next` hides the member's commit vote for `committed`, cast in the
+/// earlier `view`. An honest report shows that the vote's height is decided, or else lists a block that was prepared at
+/// that height in `view` or later.
 pub fn hides(report: &Report, next: View, view: View, committed: Point) -> bool {
     let reported = |prepared: &Prepared| prepared.link.height == committed.height && prepared.view >= view;
     view < next && report.decided.height < committed.height && !report.prepared.iter().any(reported)

@@ -6,7 +6,7 @@ use super::{Kind, Message, Pbft, PlantedFault, Prepare, View};
 use crate::engine::{Seq, Unsigned};
 use witan_types::{Height, Signature};
 
-/// Identifies one of this member's statements. Only votes have a height.
+/// Identifies a vote, view change or new view that this member must sign. Only votes have a height.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct StatementId {
     kind: Kind,
@@ -31,7 +31,7 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl Pbft {
-    /// The statement to sign for this member's `message`, if the signature is still blank.
+    /// What the remote signer must sign for this member's `message`. Returns `None` if no signature is missing.
     fn blank(&self, message: &Message) -> Option<(StatementId, Unsigned)> {
         let instance = &self.setup.instance;
         let (kind, view, height, bytes) = match Some(message).filter(|message| is_blank(message))? {
@@ -53,7 +53,7 @@ impl Pbft {
         Some((StatementId { kind, view, height }, bytes.into()))
     }
 
-    /// Queues the statement just logged as record `seq` for the signer, if its signature is blank.
+    /// Queues `message`, which was just logged as record `seq`, for the remote signer if it lacks a signature.
     pub(super) fn queue_for_signer(&mut self, seq: Seq, message: &Message) {
         if let Some((id, statement)) = self.blank(message) {
             self.blanks.push(id, statement);
@@ -61,7 +61,7 @@ impl Pbft {
         }
     }
 
-    /// Queues the restored unsigned statements for the signer.
+    /// After a restart, queues the logged messages that still lack a signature for the remote signer.
     pub(super) fn restore_blanks(&mut self) {
         let promises = &self.promises;
         let request = promises.open_view_change().cloned().map(Message::ViewChange);
@@ -77,14 +77,16 @@ impl Pbft {
         blanks.into_iter().for_each(|(id, statement)| self.blanks.push_durable(id, statement));
     }
 
-    /// Counts this member's own message, whose record is durable, unless its signature is blank.
+    /// Counts this member's own message once its log record is durable. Skips a message that still awaits the remote
+    /// signer.
     pub(super) fn count_own(&mut self, message: Message) {
         if !is_blank(&message) || self.rules.0.is(PlantedFault::CountsBlank) {
             self.on_message(self.setup.me, message);
         }
     }
 
-    /// Removes unsigned messages from the step's output, and drops signing requests for old views and stable heights.
+    /// Removes messages that still await the remote signer from the step's output. Also drops obsolete signing
+    /// requests: those for old views and for heights up to the last checkpoint.
     pub(super) fn withhold_blanks(&mut self) {
         self.out.send.retain(|(_, message)| !is_blank(message) || self.rules.0.is(PlantedFault::SendsBlank));
         if self.rules.0.is(PlantedFault::SignsBeforeDurable) {
@@ -94,8 +96,8 @@ impl Pbft {
         self.blanks.retain(|id| id.view == view && id.height.is_none_or(|height| height > stable));
     }
 
-    /// Sends and counts a statement that the signer has signed. If the signer refused, nothing is sent, but the
-    /// statement stays in the log and this member must not contradict it.
+    /// Handles the remote signer's reply by sending the signed message and counting it locally. If the signer refused,
+    /// nothing is sent, but the unsigned message stays in the log and this member must not contradict it.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let signed = self.blanks.take(statement).zip(signature);
         let Some(message) = signed.and_then(|(id, signature)| self.fill(id, signature)) else { return };
@@ -112,7 +114,8 @@ impl Pbft {
         }
     }
 
-    /// Fills in a signature. The statement cannot have been replaced, because a view has only one per kind and height.
+    /// Adds the remote signer's signature to the stored message. That message is still the one that was signed, because
+    /// a member creates only one message per view, kind and height.
     fn fill(
         &mut self,
         StatementId { kind, height, .. }: StatementId,

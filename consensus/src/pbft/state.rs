@@ -73,12 +73,13 @@ impl Slot {
     }
 }
 
-/// This member's persistent safety state: its view, and its votes at each height above the stable block.
+/// This member's persistent safety state: its view, and its votes at each height above the last checkpoint.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Promises {
     /// The current view, or the requested view during a view change.
     pub(super) view: View,
-    /// The last new view entered, if any. During a view change it belongs to a view below `view`.
+    /// The new-view message of the last view that this member entered, if any. During a view change, the message's view
+    /// is lower than the `view` field.
     pub(super) new_view: Option<Recorded<Box<NewView>>>,
     /// The last view change that this member signed.
     pub(super) view_change: Option<Recorded<Box<ViewChange>>>,
@@ -115,7 +116,7 @@ impl Promises {
         entered == self.view
     }
 
-    /// The starting height of the last view entered. 0 for the first view, which starts from the base block.
+    /// The height of the block from which the last entered view starts, or 0 in the epoch's first view.
     pub(super) fn start(&self) -> Height {
         self.new_view.as_ref().map_or(0, |new_view| new_view.value.decided.header.height)
     }

@@ -29,7 +29,7 @@ impl Pbft {
         }
     }
 
-    /// Moves detached blocks into the tree once their parents are in it.
+    /// Moves blocks that were waiting for their parents into the block tree, if the parents are now there.
     pub(super) fn attach(&mut self) {
         self.adopt_buffered_blocks();
         let behind = self.fetching.attach(&mut self.tree);
@@ -38,7 +38,8 @@ impl Pbft {
 
     /// Requests missing blocks that have not been requested yet.
     pub(super) fn fetch_missing(&mut self) {
-        // A block that was just committed may still be in transit, because small votes often overtake their block.
+        // Delay fetching a block that has just become final. Votes are small and often overtake their block, so the
+        // block may still be in transit.
         let newest = self.target.as_ref().map(|target| target.block);
         let next = self.decided.height.saturating_add(1);
         let may_be_coming = |id| newest.is_some_and(|block| block.id == id && block.height <= next);
@@ -100,8 +101,8 @@ impl Pbft {
         self.out.send.push((to, Message::Hello(hello)));
     }
 
-    /// Sends `member` the latest new-view message if that is above `view`, and the latest final certificate if that is
-    /// above height `decided`. Replies at most once per half base timeout.
+    /// Helps a lagging `member` that has reached `view` and height `decided`. Sends it the latest new-view message and
+    /// the latest final certificate, each only if the member lacks it. Replies at most once per half base timeout.
     pub(super) fn send_catch_up(&mut self, member: ValidatorIndex, view: View, decided: Height) {
         let lacks_view = self.promises.new_view.as_ref().filter(|entered| entered.value.view > view);
         let lacks_final = decided < self.decided.height && self.last_final.finality != Finality::Base;
@@ -115,7 +116,8 @@ impl Pbft {
         self.out.send.extend(new_view.into_iter().chain(newest).map(|message| (To::One(member), message)));
     }
 
-    /// Retransmits the pending view change, or else this view's undecided votes. The host sends them only once durable.
+    /// Retransmits this member's pending view change or, if there is none, its votes for undecided blocks in the
+    /// current view. The host holds each message back until its log record is durable.
     pub(super) fn resend(&mut self, to: To) {
         if let Some(request) = self.promises.open_view_change() {
             if !self.is_report_truncated() {

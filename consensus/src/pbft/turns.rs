@@ -12,19 +12,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{Height, ValidatorIndex};
 
-/// Maximum waiting time in any turn, in base timeouts. It leaves room for local networks with a long block time: at
-/// four blocks per base timeout, a turn of 32 heights takes eight base timeouts.
+/// The total time that a member waits for decisions during any one leader's turn, in base timeouts. The limit must
+/// allow for a local network, where the block time can be long relative to the timeout. If each block takes a quarter
+/// of the base timeout, a turn of 32 heights takes eight base timeouts.
 const TURN_TIMEOUTS: u32 = 10;
-/// A leader is slow if its turns last longer than the base timeout and than this percentage of [`Turns::reference`].
+/// A leader is slow if its average turn exceeds both the base timeout and this percentage of the (f + 1)-th slowest
+/// leader's turn ([`Turns::reference`]).
 const SLOW_PERCENT: u32 = 150;
 /// The time limit of a slow leader's turn, in percent of [`Turns::reference`].
 const LIMIT_PERCENT: u32 = 125;
 /// The minimum time limit of a slow leader's turn, in percent of the base timeout.
 const MIN_LIMIT_PERCENT: u32 = 25;
-/// Members measure slightly different times, so a member joins a peer's view change once its own measurements reach
-/// this percentage of both the slowness threshold and the time limit.
+/// A member joins a peer's view change against a slow leader early, because members measure slightly different times.
+/// To decide whether to join, it scales both the slowness threshold and the turn's time limit to this percentage.
 const FOLLOW_PERCENT: u32 = 80;
-/// The weight that a leader's earlier turns keep when another is added, in percent.
+/// Each time a leader's turn is measured, the weight of its earlier turns is scaled to this percentage.
 const DECAY_PERCENT: u32 = 75;
 
 fn percent(time: Duration, percent: u32) -> Duration {
@@ -35,7 +37,7 @@ fn percent(time: Duration, percent: u32) -> Duration {
 #[derive(Clone, Copy, Debug, Default)]
 struct Pace {
     waited: Duration,
-    /// Decided heights, in hundredths.
+    /// The weighted number of decided heights, multiplied by 100 for precision in integer arithmetic.
     heights: u32,
 }
 
@@ -53,7 +55,7 @@ impl Pace {
     }
 }
 
-/// The turn under way.
+/// The current leader's turn: the consecutive heights that it leads in one view.
 #[derive(Clone, Copy, Debug, Default)]
 struct Turn {
     view: View,
@@ -70,7 +72,7 @@ struct Turn {
     follow_after: Option<Duration>,
 }
 
-/// The number of the turn that the height above `decided` belongs to.
+/// The index of the leader turn that contains height `decided + 1`.
 fn number(decided: Height) -> Height {
     decided.saturating_add(1) / TURN_HEIGHTS
 }
@@ -112,8 +114,9 @@ impl Turns {
         ((pace.full_turn() > slow).then_some(limit), is_nearly_slow.then(|| percent(limit, FOLLOW_PERCENT)))
     }
 
-    /// The turn duration of the (f + 1)-th slowest leader. Byzantine members cannot raise it above that of the slowest
-    /// honest leader. At most f leaders are slower, so in a uniformly slow network no leader counts as slow.
+    /// The baseline for judging a leader as slow: the turn duration of the (f + 1)-th slowest leader. At most f leaders
+    /// are Byzantine, so they cannot raise the baseline above the duration of the slowest honest leader. A uniformly
+    /// slow network raises the baseline too, so no leader counts as slow there.
     fn reference(&self, setup: &Setup) -> Option<Duration> {
         let mut turns: Vec<Duration> = self.paces.values().map(Pace::full_turn).collect();
         turns.sort_unstable_by(|a, b| b.cmp(a));

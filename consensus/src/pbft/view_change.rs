@@ -21,8 +21,8 @@ impl Pbft {
             self.running.new_view = None;
             return;
         };
-        // Record the leader as failed, which shortens its later timeouts, unless it produced blocks and merely ran out
-        // of time.
+        // Record the leader as failed, so that this member waits less for it in later turns. A leader that produced
+        // blocks and merely reached its turn's time limit has not failed.
         if !(self.turns.is_nearly_over(&self.setup) && self.turns.has_decided()) {
             self.doubts.failed(self.leader(self.decided.height.saturating_add(1)));
         }

@@ -30,7 +30,8 @@ fn report(decided: Point, prepared: &[Prepared]) -> Report {
 const HEIGHTS: usize = 5;
 const VIEWS: usize = 4;
 
-/// A random history. Each height has three blocks with arbitrary parents, of which at most one is prepared per view.
+/// A random history. Each height has three blocks with arbitrary parents. In each view, at most one of the three blocks
+/// is prepared.
 #[derive(Clone, Debug)]
 struct World {
     parents: [[u8; 3]; HEIGHTS],
