@@ -204,6 +204,7 @@ pub trait Group: Send + Debug {
 #[derive(Debug)]
 pub struct Replica<E: Engine, S: Store> {
     engine: Option<Running<E>>,
+    custom: Option<open::CustomStart<E>>,
     /// The engine's recovery state, while it waits for screening or for missing blocks.
     startup: Option<Startup>,
     pipeline: Pipeline<S>,
@@ -485,6 +486,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         };
         let Some(startup) = self.startup.take_if(may_start) else { return Ok(()) };
         let Some(launch) = startup.launch(cx, step.now.tick, sealed)? else { return Ok(()) };
+        let open = |setup, records| match &self.custom {
+            Some(custom) => custom.0(setup, records),
+            None => open(setup, records),
+        };
         let (engine, outputs) = Running::start(cx.members.entry().engine, launch, open);
         self.engine = Some(engine);
         self.pipeline.on_engine_started();

@@ -3,6 +3,7 @@
 use crate::event::Now;
 use crate::replica::{Open, Opened, open_member_with};
 use crate::signing::Credentials;
+use std::panic::RefUnwindSafe;
 use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
 use witan_ledger::{LedgerError, Store};
 
@@ -11,8 +12,7 @@ use witan_ledger::{LedgerError, Store};
 pub struct Custom<F> {
     /// The node's keys and the state of its log.
     pub credentials: Credentials,
-    /// Replaces [`Engine::open`] while the replica opens. An engine that starts later, after screening or in another
-    /// epoch, is unaltered.
+    /// Replaces [`Engine::open`] whenever an engine of its kind starts.
     pub start: F,
 }
 
@@ -22,7 +22,9 @@ pub struct Custom<F> {
 /// If the stored ledger is inconsistent or does not match the genesis.
 pub fn open_custom<E: Engine + Send + 'static, S: Store + Send + 'static>(
     open: Open<'_, S>,
-    custom: Custom<impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>)>,
+    custom: Custom<
+        impl Fn(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>) + Send + Sync + RefUnwindSafe + 'static,
+    >,
     now: Now,
 ) -> Result<Opened, LedgerError> {
     open_member_with(open, custom.credentials, now, custom.start)

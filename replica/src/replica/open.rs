@@ -12,6 +12,8 @@ use crate::pipeline::Pipeline;
 use crate::screening::Screening;
 use crate::signing::{Credentials, Records, SigningLog};
 use crate::verify::MessageVerifier;
+use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
 use witan_consensus::hotstuff::HotStuff;
@@ -94,11 +96,25 @@ pub(crate) fn open_member_with<E: Engine + Send + 'static, S: Store + Send + 'st
     open: Open<'_, S>,
     credentials: Credentials,
     now: Now,
-    start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+    start: impl Fn(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>) + Send + Sync + RefUnwindSafe + 'static,
 ) -> Result<Opened, LedgerError> {
     let signing = Signing::AllEpochs(Box::new(credentials), Mutant::default());
-    let (replica, verifier, effects) = Replica::build(open, now, signing, start)?;
+    let custom = Some(CustomStart(Arc::new(start)));
+    let (replica, verifier, effects) = Replica::build(open, now, signing, E::open, custom)?;
     Ok((Box::new(replica), verifier, effects))
+}
+
+/// Replaces [`Engine::open`] at every start.
+pub(super) struct CustomStart<E: Engine>(pub(super) Arc<Start<E>>);
+
+/// The bounds preserve a replica's auto traits.
+type Start<E> =
+    dyn Fn(Setup, Vec<(Seq, <E as Engine>::Record)>) -> (E, Outputs<E>) + Send + Sync + RefUnwindSafe;
+
+impl<E: Engine> fmt::Debug for CustomStart<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CustomStart")
+    }
 }
 
 /// The epochs in which a replica may sign.
@@ -116,7 +132,7 @@ fn open_any<S: Store + Send + 'static>(
     now: Now,
     signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::build(open, now, signing, HotStuff::open)?;
+    let (replica, verifier, effects) = Replica::build(open, now, signing, HotStuff::open, None)?;
     Ok((Box::new(replica), verifier, effects))
 }
 
@@ -127,7 +143,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// If the stored ledger is inconsistent or does not match the genesis.
     #[deprecated(note = "signs only in the first epoch: use `open_member`")]
     pub fn open(open: Open<'_, S>, now: Now) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::build(open, now, Signing::FirstEpoch { screens: false }, E::open)
+        Replica::build(open, now, Signing::FirstEpoch { screens: false }, E::open, None)
     }
 
     /// Opens the group with screening, like [`open_group_screened`].
@@ -139,7 +155,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         open: Open<'_, S>,
         now: Now,
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::build(open, now, Signing::FirstEpoch { screens: true }, E::open)
+        Replica::build(open, now, Signing::FirstEpoch { screens: true }, E::open, None)
     }
 
     /// Opens the group with `start` in place of [`Engine::open`]. Tests use this to run an engine mutant that
@@ -153,7 +169,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         now: Now,
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::build(open, now, Signing::FirstEpoch { screens: false }, start)
+        Replica::build(open, now, Signing::FirstEpoch { screens: false }, start, None)
     }
 
     /// Opens the group like [`open_member`], with a mutant that the simulator must detect.
@@ -172,6 +188,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             now,
             Signing::AllEpochs(Box::new(credentials), fault.map(Mutant::new).unwrap_or_default()),
             E::open,
+            None,
         )
     }
 
@@ -180,6 +197,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         now: Now,
         signing: Signing,
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+        custom: Option<CustomStart<E>>,
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
         let Open { genesis, group, mut identity, store, records, stable, batches, seed, scheme, .. } = open;
         let first = signing.first_terms(genesis, group)?;
@@ -214,6 +232,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         pipeline.restore_logged(&startup.records);
         let mut replica = Replica {
             engine: None,
+            custom,
             startup: Some(startup),
             pipeline,
             log,

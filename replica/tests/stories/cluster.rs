@@ -370,7 +370,7 @@ impl Cluster {
     }
 
     /// Applies effects. Writes become durable in the next event.
-    fn obey(&mut self, place: usize, effects: Effects) {
+    pub(crate) fn obey(&mut self, place: usize, effects: Effects) {
         if let Some(head) = effects.head {
             self.nodes[place].head = Some(*head);
         }

@@ -1,11 +1,13 @@
 //! A member without consensus records checks the sealed chain for its own signature before it votes.
 
-use crate::cluster::{Cluster, key, without_log};
+use crate::cluster::{Cluster, credentials, key, without_log};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use witan_consensus::{engine::Engine as _, hotstuff::HotStuff};
 use witan_ledger::Store as _;
+use witan_replica::attack::{Custom, open_custom};
 use witan_replica::message::Heartbeat;
-use witan_replica::{Group as _, Message, Replica};
+use witan_replica::{Credentials, Group as _, Message, Replica};
 use witan_types::ValidatorIndex;
 
 const A_WHILE: Duration = Duration::from_secs(5);
@@ -101,6 +103,26 @@ fn a_member_that_starts_late_for_the_first_time_catches_up_and_votes() {
     cluster.run(4 * A_WHILE);
     assert_eq!(cluster.nodes[3].signed_before, None);
     assert!(before > 0 && cluster.status(0).sealed > before, "three of four seal with its share");
+}
+
+#[test]
+fn an_engine_that_starts_after_screening_is_still_the_custom_one() {
+    static STARTS: AtomicUsize = AtomicUsize::new(0);
+    let start = |setup, records| {
+        STARTS.fetch_add(1, Ordering::Relaxed);
+        HotStuff::open(setup, records)
+    };
+    let mut cluster = Cluster::of(4, 0);
+    cluster.wipe(3);
+    let open = without_log(&cluster.genesis, 3, cluster.nodes[3].disk.clone());
+    let credentials = Credentials { screens: true, ..credentials(&cluster.genesis, Some(key(3))) };
+    let (replica, _, effects) = open_custom(open, Custom { credentials, start }, cluster.now()).unwrap();
+    cluster.nodes[3].replica = Some(replica);
+    cluster.obey(3, effects);
+    assert_eq!(STARTS.load(Ordering::Relaxed), 0);
+    cluster.connect_all();
+    cluster.run(A_WHILE);
+    assert_eq!(STARTS.load(Ordering::Relaxed), 1);
 }
 
 #[test]

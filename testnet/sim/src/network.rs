@@ -17,11 +17,9 @@ const GOSSIP_LOSS: u64 = 20;
 
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
-        if let Some(id) = self
-            .identities
-            .id(at)
-            .filter(|_| self.attackers.is_honest(at) && !self.is_stale(at, group, &bytes))
-        {
+        if let Some(id) = self.identities.id(at).filter(|_| {
+            self.attackers.is_honest(at) && !self.recoveries.is_stale(&self.checks, at, group, &bytes)
+        }) {
             if self.scenario.has_epochs() {
                 self.check_epoch_send(at, group, &bytes);
             }

@@ -41,15 +41,15 @@ impl RuleFault {
     ) -> Result<Opened, LedgerError> {
         match self {
             RuleFault::HotStuff(fault) => {
-                let start = |setup, records| HotStuff::open_with_fault(setup, records, fault);
+                let start = move |setup, records| HotStuff::open_with_fault(setup, records, fault);
                 open_custom(open, Custom { credentials, start }, now)
             }
             RuleFault::Pbft(fault) => {
-                let start = |setup, records| Pbft::open_with_fault(setup, records, fault);
+                let start = move |setup, records| Pbft::open_with_fault(setup, records, fault);
                 open_custom(open, Custom { credentials, start }, now)
             }
             RuleFault::Raft(fault) => {
-                let start = |setup, records| Raft::open_with_fault(setup, records, fault);
+                let start = move |setup, records| Raft::open_with_fault(setup, records, fault);
                 open_custom(open, Custom { credentials, start }, now)
             }
         }

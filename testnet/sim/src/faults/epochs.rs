@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use witan_ledger::Directory;
-use witan_ledger::configuration::{Member, Terms};
+use witan_ledger::configuration::Member;
 use witan_replica::{Message, Standing};
 use witan_types::envelope::Contents;
 use witan_types::{
@@ -90,21 +90,6 @@ impl World {
             && !self.is_removing_from_a_view()
     }
 
-    /// The running and the next epochs of the primary-backup shards.
-    pub(crate) fn epochs_with_views(&self) -> impl Iterator<Item = &Terms> {
-        let epochs =
-            self.checks.groups.iter().filter(|(group, _)| !self.directory.is_retired(**group)).flat_map(
-                |(group, chain)| {
-                    chain
-                        .epochs
-                        .terms(chain.epochs.running())
-                        .into_iter()
-                        .chain(self.directory.record(*group).map(|it| &it.terms))
-                },
-            );
-        epochs.filter(|terms| terms.record.engine.has_views())
-    }
-
     /// A removed validator leaves a primary-backup shard without a successor, so it counts as a failure there.
     fn is_removing_from_a_view(&self) -> bool {
         let planned = self.load.operators.planned.as_ref().map(|change| &change.kind);
@@ -112,7 +97,9 @@ impl World {
             matches!(planned, Some(ChangeKind::Action(Action::RemoveValidator { place, .. })) if *place == member.place)
                 || self.directory.roster().validators.iter().all(|it| it.place != member.place)
         };
-        self.epochs_with_views().any(|terms| terms.record.members.iter().any(is_removed))
+        self.checks
+            .epochs_with_views(&self.directory)
+            .any(|terms| terms.record.members.iter().any(is_removed))
     }
 
     /// Whether a primary-backup shard may depend on a node's disk alone: it is the last of its view or has asked to be, or the
@@ -178,7 +165,7 @@ impl World {
             hosted.disk.erase(marker);
             hosted.write_ahead = WriteAhead::new(group);
             if has_recorded {
-                self.checkers(group).epochs.loses_records(at);
+                self.checks.of(group).epochs.loses_records(at);
             }
         }
         self.plan.epoch_faults.last_victim = Some(at);
@@ -189,7 +176,7 @@ impl World {
     fn forge_retired_envelope(&mut self) -> Option<()> {
         let groups = self.live_groups();
         let (source, destination) = (self.random.pick(&groups)?, self.random.pick(&groups)?);
-        let channel = self.checkers(destination).epochs.channel(source);
+        let channel = self.checks.of(destination).epochs.channel(source);
         let first = self.directory.first_epoch(source);
         let offset = self.random.below(channel.heard.0.saturating_sub(first.0));
         let retired = Some(Epoch(first.0 + offset)).filter(|it| *it < channel.heard)?;

@@ -41,9 +41,11 @@ impl Scenario {
         now: Now,
         size: usize,
     ) -> Result<Opened, LedgerError> {
-        let start = |setup, records| {
+        #[cfg(feature = "planted-faults")]
+        let rule_fault = self.rule_fault;
+        let start = move |setup, records| {
             #[cfg(feature = "planted-faults")]
-            if let Some(crate::RuleFault::Pbft(fault)) = self.rule_fault {
+            if let Some(crate::RuleFault::Pbft(fault)) = rule_fault {
                 return Pbft::open_with_window_and_fault(setup, records, size, fault);
             }
             Pbft::open_with_window(setup, records, size)

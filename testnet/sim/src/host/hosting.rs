@@ -68,7 +68,7 @@ impl World {
     /// Opens a replica on a node that already has peers.
     pub(super) fn reopen(&mut self, at: usize, group: GroupId) {
         self.open(at, group);
-        for peer in self.connected_peers(at) {
+        for peer in self.nodes.connected_peers(&self.identities, at) {
             self.identify(at, group, peer);
             self.step(at, group, Event::PeerUp(peer));
         }

@@ -51,7 +51,7 @@ impl World {
 }
 
 impl Scenario {
-    /// Whether a machine's replica differs from a real node's. Screening would discard an altered engine.
+    /// Whether a machine's replica differs from a real node's. The seeds of such runs were chosen without screening.
     fn is_altered(&self, home: usize, group: GroupId) -> bool {
         self.has_mutant(group) || self.small_window().is_some() || self.is_slow_leader(self.node_id(home))
     }

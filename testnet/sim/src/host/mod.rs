@@ -22,7 +22,7 @@ use std::time::Duration;
 use witan_ledger::{Directory, Store as _};
 use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::{Event, Identity, LedgerWrite, Notice, Now, Open, Relay, Timer, WriteSeq};
-use witan_types::{Envelope, Epoch, GroupId, Outcome, Seal, TxId};
+use witan_types::{Envelope, Epoch, GroupId, Seal, TxId};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -123,7 +123,7 @@ impl World {
         hosted.opened_unmarked = hosted.disk.is_erased && hosted.disk.marker().is_none();
         let epoch = store.block_header(store.sealed_tip()).map_or(Epoch(1), |header| header.epoch);
         let members = self.directory.epoch(group, epoch).map_or(0, |entry| entry.members.len());
-        let base = self.checkers(group).epochs.base(epoch).unwrap_or(0);
+        let base = self.checks.of(group).epochs.base(epoch).unwrap_or(0);
         let has_proposers = Durability::at_restart(at, &store, base, members);
         let credentials = self.credentials(at, group, lost);
         let open = Open {
@@ -269,7 +269,7 @@ impl World {
 
     /// Screening is the last defence, which only a backup without a signing marker needs, and only in the first epoch.
     fn check_failed_screening(&mut self, at: usize, group: GroupId, height: u64) {
-        let is_first_epoch = self.checkers(group).epochs.end_of_first().is_none_or(|last| height <= last);
+        let is_first_epoch = self.checks.of(group).epochs.end_of_first().is_none_or(|last| height <= last);
         let is_expected = is_first_epoch && self.nodes.hosted(at, group).opened_unmarked;
         let promise = if self.scenario.has_epochs() { Promise::Epochs } else { Promise::NoPanic };
         let verdict = ensure(promise, is_expected, || {
@@ -363,9 +363,9 @@ impl World {
         let verdict = self.nodes.hosted(at, group).order.writes(seq);
         self.record_group_result(group, verdict);
         match write {
-            LedgerWrite::Block(commit) if self.is_dropped(&commit.outcome) => {
+            LedgerWrite::Block(commit) if self.checks.is_dropped(&commit.outcome) => {
                 let ascends = self.nodes.hosted(at, group).order.executes(commit.outcome.height);
-                let agrees = self.checkers(group).agreement.executed_dropped(at, &commit.outcome);
+                let agrees = self.checks.of(group).agreement.executed_dropped(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));
             }
             LedgerWrite::Block(commit) => {
@@ -377,7 +377,7 @@ impl World {
                     self.load.reads.checker.executed(commit, |key| self.checks.ownership.serves(group, key));
                 }
                 let ascends = self.nodes.hosted(at, group).order.executes(commit.outcome.height);
-                let agrees = self.checkers(group).agreement.executed(at, &commit.outcome);
+                let agrees = self.checks.of(group).agreement.executed(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));
             }
             LedgerWrite::Seal(seal) => {
@@ -389,18 +389,14 @@ impl World {
         }
     }
 
-    fn is_dropped(&mut self, outcome: &Outcome) -> bool {
-        self.checkers(outcome.group).epochs.is_dropped(outcome.epoch, outcome.height)
-    }
-
     fn check_seal(&mut self, at: usize, seal: &Seal) -> CheckResult {
-        if self.is_dropped(&seal.outcome) {
+        if self.checks.is_dropped(&seal.outcome) {
             // Only a node that was absent during the recovery can bring such a seal back.
             return ensure(Promise::Durability, self.recoveries.had_stale_node, || {
                 format!("node {at} sealed a block that a recovery dropped: {:?}", seal.outcome)
             });
         }
-        let chain = self.checkers(seal.outcome.group);
+        let chain = self.checks.of(seal.outcome.group);
         chain.seals.sealed(at, seal, &chain.agreement)
     }
 
@@ -434,14 +430,14 @@ impl World {
         };
         self.record_group_result(group, durable.and(ascends));
         if let Notice::Committed(commit) = notice
-            && !self.is_dropped(&commit.outcome)
+            && !self.checks.is_dropped(&commit.outcome)
         {
             self.trace.number(commit.outcome.height);
             // After a move, a transaction ends in another group than the one that it was made for.
             for liveness in self.checks.groups.values_mut().filter_map(|chain| chain.liveness.as_mut()) {
                 commit.receipts.iter().for_each(|receipt| liveness.committed(at, &receipt.id));
             }
-            let chain = self.checkers(group);
+            let chain = self.checks.of(group);
             let once = chain.durability.acknowledge(commit);
             let executed: Vec<TxId> = commit.receipts.iter().map(|receipt| receipt.id).collect();
             let carried = commit.block.payload.transactions().count();

@@ -162,4 +162,9 @@ impl Nodes {
     pub(crate) fn disk(&self, at: usize, group: GroupId) -> Option<&Disk> {
         Some(&self.0.get(at)?.groups.get(&group)?.disk)
     }
+
+    pub(crate) fn is_in_latest_epoch(&self, directory: &Directory, at: usize, group: GroupId) -> bool {
+        let latest = directory.group(group).map(|entry| entry.epoch);
+        self.status(at, group).is_some_and(|it| Some(it.epoch.epoch) == latest && it.abandoned.is_none())
+    }
 }

@@ -3,6 +3,7 @@
 use super::node::Nodes;
 use crate::checkers::{Promise, ensure};
 use crate::report::trace::TraceEvent;
+use crate::world::identities::Identities;
 use crate::world::{Delivery, NodeEvent, Packet, World};
 use std::sync::Arc;
 use witan_ledger::snapshot::{Export, Part, Rules, SnapshotVerifier};
@@ -67,6 +68,11 @@ impl Nodes {
     pub(crate) fn sync_process(&mut self, at: usize) -> Option<&mut SyncProcess> {
         self.node(at).process.as_mut()?.sync.as_mut()
     }
+
+    pub(crate) fn connected_peers(&self, identities: &Identities, at: usize) -> Vec<NodeId> {
+        let process = self.get(at).and_then(|node| node.process.as_ref());
+        process.iter().flat_map(|it| it.connections.keys()).filter_map(|peer| identities.id(*peer)).collect()
+    }
 }
 
 impl World {
@@ -108,7 +114,7 @@ impl World {
 
     pub(crate) fn sync_event(&mut self, at: usize, event: SyncEvent) {
         let (now, holdings, peers) =
-            (self.clocks(at).tick, self.nodes.holdings(at), self.connected_peers(at));
+            (self.clocks(at).tick, self.nodes.holdings(at), self.nodes.connected_peers(&self.identities, at));
         let Some(sync) = self.nodes.sync_process(at) else { return };
         match event {
             SyncEvent::Tick => {
@@ -126,15 +132,6 @@ impl World {
             }
         }
         self.perform_sync_actions(at);
-    }
-
-    pub(crate) fn connected_peers(&self, at: usize) -> Vec<NodeId> {
-        let process = self.nodes.get(at).and_then(|node| node.process.as_ref());
-        process
-            .iter()
-            .flat_map(|it| it.connections.keys())
-            .filter_map(|peer| self.identities.id(*peer))
-            .collect()
     }
 
     pub(crate) fn sync_message(&mut self, at: usize, Packet { from, delivery, bytes, .. }: Packet) {

@@ -107,7 +107,7 @@ impl World {
     pub(super) fn usable(&mut self, backup: Backup) -> Option<Backup> {
         let has_survived = backup.ledgers.iter().all(|(group, store)| {
             let height = store.sealed_tip();
-            self.checkers(*group).agreement.outcome(height) == store.outcome(height).as_ref()
+            self.checks.of(*group).agreement.outcome(height) == store.outcome(height).as_ref()
         });
         if backup.is_exported || !has_survived {
             return has_survived.then_some(backup);

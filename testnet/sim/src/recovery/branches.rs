@@ -9,8 +9,7 @@ use std::sync::Arc;
 use witan_ledger::configuration::Terms;
 use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Directory, Entry, Store as _, Value, Version};
-use witan_replica::message::split_epoch;
-use witan_types::{GroupId, Height, Recovery, Wire as _};
+use witan_types::{GroupId, Recovery, Wire as _};
 
 /// The longest time from a block's first execution to a disaster, in microseconds. Few nodes have its seal by then.
 const STRIKES_WITHIN_US: u64 = 15_000;
@@ -19,16 +18,6 @@ impl World {
     /// The world's directory, with an imposed root epoch whose members sign before a block lists it.
     pub(crate) fn signed_directory(&self) -> Arc<Directory> {
         Arc::clone(self.recoveries.imposed_directory.as_ref().unwrap_or(&self.directory))
-    }
-
-    /// Whether a message belongs to an epoch that a recovery ended while its sender was absent.
-    pub(crate) fn is_stale(&self, at: usize, group: GroupId, bytes: &[u8]) -> bool {
-        self.recoveries.stale.contains(&at)
-            && self
-                .checks
-                .groups
-                .get(&group)
-                .is_some_and(|it| it.epochs.is_dropped(split_epoch(bytes).0, Height::MAX))
     }
 
     /// Records the first execution of a block, which may set off a disaster.
@@ -137,7 +126,7 @@ impl World {
     /// Checks a recovery against what the nodes really hold and have signed.
     fn check_recovery(&mut self, recovery: &Recovery, generation: u32) -> CheckResult {
         let Recovery { group, epoch, height, block_id, .. } = *recovery;
-        let base = self.checkers(group).agreement.outcome(height).map(|outcome| outcome.block_id);
+        let base = self.checks.of(group).agreement.outcome(height).map(|outcome| outcome.block_id);
         ensure(Promise::Agreement, base == Some(block_id), || {
             format!("a recovery keeps a block {height} that is not on the chain")
         })?;
@@ -154,7 +143,7 @@ impl World {
         })?;
         // Signatures of two epochs with one number look like equivocation. The root group's numbers are too few to rule
         // that out once their witnesses are lost, and without generations the ledger dictates the number.
-        let mut signers = self.checkers(group).epochs.signers_since(epoch);
+        let mut signers = self.checks.of(group).epochs.signers_since(epoch);
         signers.retain(|at| {
             generation > 0 && (group != GroupId::ROOT || !self.recoveries.unwitnessed.contains(at))
         });

@@ -5,8 +5,8 @@ use crate::report::trace::TraceEvent;
 use crate::world::World;
 use crate::world::identities::Identities;
 use crate::world::queue::EventQueue;
-use witan_ledger::Store as _;
 use witan_ledger::configuration::Terms;
+use witan_ledger::{Directory, Store as _};
 use witan_types::{GroupId, LogId};
 
 fn short(log: LogId) -> String {
@@ -18,6 +18,22 @@ impl Identities {
         let seats =
             terms.seats().map(|(it, log)| format!(" {}/{}", self.key_name(&it.validator.key), short(log)));
         format!("epoch {} under {} on{}", terms.epoch(), terms.record.engine, seats.collect::<String>())
+    }
+
+    /// Describes what the root group says of a group.
+    pub(super) fn describe_record(&self, directory: &Directory, group: GroupId) -> Option<String> {
+        let record = directory.record(group)?;
+        let wanted = directory.roster().members(group).map(|it| self.key_name(&it.validator.key));
+        let enrolled =
+            record.enrolments.iter().map(|(key, log)| format!("{}/{}", self.key_name(key), short(*log)));
+        Some(format!(
+            "  group {group}: {}, protocol {}, {}, wants [{}], enrolled [{}]",
+            self.describe_terms(&directory.seated(&record.terms)),
+            record.terms.protocol,
+            if record.is_open { "open" } else { "not open" },
+            wanted.collect::<Vec<_>>().join(" "),
+            enrolled.collect::<Vec<_>>().join(" "),
+        ))
     }
 }
 
@@ -82,7 +98,7 @@ impl World {
             self.recoveries.keys.iter().flatten().map(|it| self.identities.key_name(&it.public())).collect();
         lines.push(format!("  held keys {}, absent nodes {:?}", keys.join(" "), self.recoveries.absent));
         for group in self.live_groups() {
-            lines.extend(self.describe_record(group));
+            lines.extend(self.identities.describe_record(&self.directory, group));
             lines.extend(
                 (0..self.nodes.len()).filter_map(|at| self.nodes.describe_replica(&self.queue, at, group)),
             );
@@ -91,24 +107,5 @@ impl World {
             format!("  move {} from {} to {}: {:?}", it.plan.id, it.plan.source, it.plan.target, it.stage)
         }));
         lines.join("\n")
-    }
-
-    /// Describes what the root group says of a group.
-    pub(super) fn describe_record(&self, group: GroupId) -> Option<String> {
-        let record = self.directory.record(group)?;
-        let wanted =
-            self.directory.roster().members(group).map(|it| self.identities.key_name(&it.validator.key));
-        let enrolled = record
-            .enrolments
-            .iter()
-            .map(|(key, log)| format!("{}/{}", self.identities.key_name(key), short(*log)));
-        Some(format!(
-            "  group {group}: {}, protocol {}, {}, wants [{}], enrolled [{}]",
-            self.identities.describe_terms(&self.directory.seated(&record.terms)),
-            record.terms.protocol,
-            if record.is_open { "open" } else { "not open" },
-            wanted.collect::<Vec<_>>().join(" "),
-            enrolled.collect::<Vec<_>>().join(" "),
-        ))
     }
 }

@@ -18,7 +18,7 @@ use crate::random::Random;
 use crate::report::RecoveryCounts;
 use crate::scenario::Scenario;
 use crate::world::queue::EventQueue;
-use crate::world::{SimEvent, World};
+use crate::world::{Checks, SimEvent, World};
 use backups::Backup;
 use operator::Outage;
 use std::collections::BTreeSet;
@@ -26,7 +26,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use witan_ledger::Directory;
 use witan_ledger::shards::ShardStage;
-use witan_types::{GroupId, SecretKey};
+use witan_replica::message::split_epoch;
+use witan_types::{GroupId, Height, SecretKey};
 
 /// The interval at which operators and owners act, in microseconds.
 const TICK_US: u64 = 200_000;
@@ -109,6 +110,12 @@ impl Recoveries {
         let until_us = random.within(FIRST_SPELL_US) + u64::from(scenario.prunes()) * PRUNING_SPELL_US;
         self.phase = Phase::Running { until_us };
         queue.schedule(TICK_US, SimEvent::RecoveryTick);
+    }
+
+    /// Whether a message belongs to an epoch that a recovery ended while its sender was absent.
+    pub(crate) fn is_stale(&self, checks: &Checks, at: usize, group: GroupId, bytes: &[u8]) -> bool {
+        let chain = checks.groups.get(&group).filter(|_| self.stale.contains(&at));
+        chain.is_some_and(|it| it.epochs.is_dropped(split_epoch(bytes).0, Height::MAX))
     }
 }
 

@@ -67,8 +67,11 @@ impl Scenario {
 
 impl World {
     pub(super) fn new_outage(&mut self) -> Outage {
-        for record in
-            self.live_groups().into_iter().filter_map(|it| self.describe_record(it)).collect::<Vec<_>>()
+        for record in self
+            .live_groups()
+            .into_iter()
+            .filter_map(|it| self.identities.describe_record(&self.directory, it))
+            .collect::<Vec<_>>()
         {
             self.note(record);
         }

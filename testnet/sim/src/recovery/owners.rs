@@ -32,7 +32,10 @@ impl World {
                 self.restart_stopped();
             }
             if self.recoveries.stale.contains(&at)
-                && self.groups_of(at).into_iter().all(|it| self.is_in_latest_epoch(at, it))
+                && self
+                    .groups_of(at)
+                    .into_iter()
+                    .all(|it| self.nodes.is_in_latest_epoch(&self.directory, at, it))
             {
                 self.recoveries.stale.remove(&at);
             }
@@ -46,13 +49,6 @@ impl World {
         for at in self.present() {
             self.update_keys(at);
         }
-    }
-
-    fn is_in_latest_epoch(&self, at: usize, group: GroupId) -> bool {
-        let latest = self.directory.group(group).map(|entry| entry.epoch);
-        self.nodes
-            .status(at, group)
-            .is_some_and(|it| Some(it.epoch.epoch) == latest && it.abandoned.is_none())
     }
 
     /// Leaves a validator with the keys that the directory lists for it. A new key takes a restart.

@@ -66,8 +66,8 @@ impl World {
     fn node_report(&self, at: usize) -> Option<Report> {
         let (root, directory) =
             (self.nodes.current_status(&self.queue, at, GroupId::ROOT)?, self.directory_of(at));
-        let peers: Vec<_> =
-            self.connected_peers(at).into_iter().map(|it| (it, Some(NEWEST_PROTOCOL))).collect();
+        let peers = self.nodes.connected_peers(&self.identities, at);
+        let peers: Vec<_> = peers.into_iter().map(|it| (it, Some(NEWEST_PROTOCOL))).collect();
         let replica = |(group, _)| {
             Some((group, self.nodes.replica_report(&self.queue, &self.scenario, at, group, &directory)?))
         };

@@ -3,13 +3,15 @@
 use super::plan::Plan;
 use super::{Attacks, Disks, Epochs, Relays, Scenario, Signatures};
 use std::collections::{BTreeMap, BTreeSet};
+use witan_types::genesis::MAX_GROUPS;
 use witan_types::{EngineKind, GroupId};
 
 impl Scenario {
     /// Creates the default scenario for a seed, with `nodes` validators and one follower. Most seeds use stand-in
     /// signatures; a fixed fraction uses real ones.
     ///
-    /// The `with_` methods and [`Scenario::planned`] combine in any order. An explicit shard count replaces the current one.
+    /// The builders combine in any order. Of two that give one setting different values, such as the shard count or the
+    /// plan, the later one wins.
     pub fn of(seed: u64, nodes: usize) -> Scenario {
         Scenario {
             seed,
@@ -106,13 +108,14 @@ impl Scenario {
     pub fn among(self, members: &[&[u16]]) -> Scenario {
         let members: BTreeMap<GroupId, Vec<u16>> =
             (1..).map(GroupId).zip(members.iter().map(|places| places.to_vec())).collect();
-        Scenario { shards: u32::try_from(members.len()).unwrap_or(u32::MAX), members, ..self }
+        Scenario { shards: u32::try_from(members.len()).unwrap_or(u32::MAX), members, ..self }.seated()
     }
 
-    /// Assigns these engines to the current shards, round-robin. Set the shard count first.
+    /// Assigns these engines to the shards, round-robin. The shard count may still change, so [`Scenario::engines`] gets
+    /// an entry for every group ID up to [`MAX_GROUPS`].
     #[must_use]
     pub fn mixed(self, engines: &[EngineKind]) -> Scenario {
-        let engines = self.groups().zip(engines.iter().copied().cycle()).collect();
+        let engines = (1..).map(GroupId).take(MAX_GROUPS).zip(engines.iter().copied().cycle()).collect();
         Scenario { engines, ..self }
     }
 
@@ -128,10 +131,10 @@ impl Scenario {
         Scenario { attacks, ..self }
     }
 
-    /// Sets the signature scheme.
+    /// Sets the signature scheme, except in a prediction, which models the cost of signatures.
     #[must_use]
     pub fn signed(self, signatures: Signatures) -> Scenario {
-        Scenario { scheme: signatures.of(self.seed), ..self }
+        if self.is_foretold() { self } else { Scenario { scheme: signatures.of(self.seed), ..self } }
     }
 
     /// Adds one of the plans that wrap another.
@@ -143,7 +146,8 @@ impl Scenario {
     /// Enables these epoch changes, unless the current ones take precedence.
     fn changing(self, epochs: Epochs) -> Scenario {
         let epochs = self.epochs().filter(|it| it.precedence() > epochs.precedence()).unwrap_or(epochs);
-        Scenario { root: true, followers: 2, ..self.layered(|plan| Plan::Epochs(epochs, plan)) }
+        let followers = if self.is_foretold() { 0 } else { 2 };
+        Scenario { root: true, followers, ..self.layered(|plan| Plan::Epochs(epochs, plan)) }
     }
 
     /// Ensures epoch changes and at least two shards.
@@ -167,9 +171,20 @@ mod tests {
     use crate::{Costs, Hardware, Offered, Prospect};
     use std::time::Duration;
 
-    const BUILDERS: [fn(Scenario) -> Scenario; 11] = [
-        |it| it.sharded(3),
+    /// A scenario has one plan, so these exclude each other.
+    const PLANS: [fn(Scenario) -> Scenario; 4] = [
         |it| it.planned(Plan::Pruning(None)),
+        |it| it.planned(Plan::Prospect(prospect(Some(2)))),
+        |it| it.foretold(prospect(None)),
+        |it| it.foretold(prospect(Some(2))),
+    ];
+    const BUILDERS: [fn(Scenario) -> Scenario; 15] = [
+        |it| it.sharded(3),
+        |it| it.among(&[&[0], &[1, 2], &[1, 3]]),
+        |it| it.with(EngineKind::Pbft),
+        |it| it.mixed(&EngineKind::ALL),
+        |it| it.under(Attacks::Drawn),
+        |it| it.signed(Signatures::Real),
         Scenario::rooted,
         Scenario::with_epochs,
         Scenario::with_moves,
@@ -181,32 +196,38 @@ mod tests {
         Scenario::with_signers,
     ];
 
-    /// By induction, every permutation of every subset gives the scenario of the listed order.
+    fn prospect(members: Option<u16>) -> Prospect {
+        let costs = Costs { transaction: 1, message: 1 };
+        let hardware = Hardware { machines: 1, cores: 1, regions: 1, costs };
+        Prospect { hardware, members, offered: Offered::OneByOne, lasts: Duration::ZERO }
+    }
+
+    /// Any two builders commute, after any third one and after all the others.
     #[test]
     fn builders_combine_in_any_order() {
-        let build = |subset: usize| {
-            let chosen = BUILDERS.iter().enumerate().filter(|(at, _)| subset & (1 << at) != 0);
-            chosen.fold(Scenario::of(1, 4), |scenario, (_, builder)| builder(scenario))
-        };
-        for subset in 0..1 << BUILDERS.len() {
-            for (at, last) in BUILDERS.iter().enumerate() {
-                assert_eq!(format!("{:?}", last(build(subset))), format!("{:?}", build(subset | (1 << at))));
+        for plan in PLANS {
+            let all = [BUILDERS.as_slice(), &[plan]].concat();
+            for (a, b) in (0..all.len()).flat_map(|a| (0..a).map(move |b| (a, b))) {
+                let others = (0..all.len()).filter(|at| ![a, b].contains(at));
+                for before in others.clone().map(|at| vec![at]).chain([Vec::new(), others.collect()]) {
+                    let start = before.iter().fold(Scenario::of(1, 4), |it, at| all[*at](it));
+                    let (one, other) = (all[a](all[b](start.clone())), all[b](all[a](start)));
+                    assert_eq!(format!("{one:?}"), format!("{other:?}"), "{a} and {b} after {before:?}");
+                }
             }
         }
     }
 
     #[test]
-    fn a_prediction_seats_shards_that_are_added_later() {
-        let costs = Costs { transaction: 1, message: 1 };
-        let hardware = Hardware { machines: 1, cores: 1, regions: 1, costs };
-        let prospect =
-            Prospect { hardware, members: Some(2), offered: Offered::OneByOne, lasts: Duration::ZERO };
-        let foretold = |it: Scenario| it.foretold(prospect.clone());
-        for builder in BUILDERS {
-            let (first, last) =
-                (builder(foretold(Scenario::of(1, 4))), foretold(builder(Scenario::of(1, 4))));
-            assert_eq!(first.members, last.members);
-        }
+    fn mixed_engines_apply_to_the_shards_of_genesis_only() {
+        let mixed = Scenario::of(1, 4).mixed(&[EngineKind::Raft, EngineKind::Pbft]).sharded(3);
+        assert_eq!(mixed.check(), Ok(()));
+        assert!(mixed.other_engines().into_values().eq([
+            EngineKind::Raft,
+            EngineKind::Pbft,
+            EngineKind::Raft
+        ]));
+        assert_eq!(mixed.engine_of(GroupId(4)), mixed.engine);
     }
 
     #[test]

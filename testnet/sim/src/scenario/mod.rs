@@ -53,7 +53,7 @@ pub struct Scenario {
     pub members: BTreeMap<GroupId, Vec<u16>>,
     /// The consensus engine of every group that `engines` does not name.
     pub engine: EngineKind,
-    /// Per-group engine overrides.
+    /// Per-group engine overrides. The entries that [`Scenario::mixed`] makes beyond the last shard have no effect.
     pub engines: BTreeMap<GroupId, EngineKind>,
     /// The signature scheme.
     pub scheme: Scheme,
@@ -179,7 +179,8 @@ impl Scenario {
     }
 
     pub(crate) fn engine_of(&self, group: GroupId) -> EngineKind {
-        self.engines.get(&group).copied().unwrap_or(self.default_engine(group))
+        let named = self.engines.get(&group).filter(|_| group.0 <= self.shards);
+        named.copied().unwrap_or(self.default_engine(group))
     }
 
     fn default_engine(&self, group: GroupId) -> EngineKind {
@@ -193,7 +194,8 @@ impl Scenario {
 
     /// Returns the groups whose engine differs from the default.
     pub(crate) fn other_engines(&self) -> BTreeMap<GroupId, EngineKind> {
-        let named = self.engines.iter().filter(|(group, engine)| **engine != self.default_engine(**group));
+        let named = self.engines.range(..=GroupId(self.shards));
+        let named = named.filter(|(group, engine)| **engine != self.default_engine(**group));
         named.map(|(group, engine)| (*group, *engine)).collect()
     }
 

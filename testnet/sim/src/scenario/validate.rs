@@ -53,7 +53,8 @@ impl Scenario {
             return Err(CannotRun::Shards(self.shards));
         }
         let beyond = GroupId(self.shards.saturating_add(1));
-        let engine = self.engines.range(beyond..).next().map(|(group, _)| group);
+        let is_mixed = self.engines.range(GroupId(1)..).count() == MAX_GROUPS;
+        let engine = self.engines.range(beyond..).next().filter(|_| !is_mixed).map(|(group, _)| group);
         if let Some(group) = engine.or(self.members.range(beyond..).next().map(|(group, _)| group)) {
             return Err(CannotRun::NoGroup(*group, self.shards));
         }

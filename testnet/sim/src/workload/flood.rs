@@ -86,7 +86,7 @@ impl World {
             let numbers = 0..flood.transactions();
             let all: Vec<_> =
                 numbers.map(|number| self.flood_transaction(signer(number), flood.ops(number))).collect();
-            self.checkers(GROUP).fairness.flooded(all.len());
+            self.checks.of(GROUP).fairness.flooded(all.len());
             for request in all.chunks(REQUEST) {
                 self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(request.to_vec()));
             }
@@ -94,7 +94,7 @@ impl World {
         } else {
             let (now_us, wall_ms) = (self.queue.now_us(), self.queue.wall_ms());
             let Some(put) = self.load.clients.put(&mut self.random, wall_ms, GROUP) else { return };
-            self.checkers(GROUP).fairness.submitted(put.id(), now_us);
+            self.checks.of(GROUP).fairness.submitted(put.id(), now_us);
             self.schedule_replica(0, at, GROUP, ReplicaEvent::Submit(put.into()));
         }
     }

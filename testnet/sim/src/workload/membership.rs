@@ -30,7 +30,9 @@ impl World {
             return Some(Action::Upgrade { protocol: self.scenario.upgradable() });
         }
         let resharding = match self.scenario.shape() {
-            Some(_) if !self.progress.has_begun() => return self.draw_ageing(),
+            Some(_) if !self.progress.has_begun() => {
+                return self.scenario.draw_ageing(&self.directory, &mut self.random);
+            }
             Some(_) => (0..ATTEMPTS).find_map(|_| self.draw_reshaping()),
             None => self.scenario.reshards().then(|| self.draw_resharding()).flatten(),
         };
@@ -41,7 +43,7 @@ impl World {
             return (0..ATTEMPTS).find_map(|_| self.draw_guarded_action());
         }
         if self.scenario.is_crash_sweep() || (self.scenario.has_moves() && self.random.chance(85)) {
-            return (0..ATTEMPTS).find_map(|_| self.draw_move());
+            return (0..ATTEMPTS).find_map(|_| self.scenario.draw_move(&self.directory, &mut self.random));
         }
         if let Plan::CrashInPipeline(_) = *self.scenario.inner_plan() {
             let place = self.directory.roster().validators.last()?.place;
@@ -58,7 +60,7 @@ impl World {
             && self.directory.active_moves().next().is_none()
             && self.random.chance(30)
         {
-            return self.draw_move();
+            return self.scenario.draw_move(&self.directory, &mut self.random);
         }
         let action = if self.directory.roster().validators.len() < self.scenario.nodes
             && self.random.chance(40)
@@ -118,7 +120,7 @@ impl World {
     pub(super) fn is_acceptable(&self, action: &Action) -> bool {
         let (roster, is_attacked) = (self.directory.roster(), self.honest().count() < self.nodes.len());
         // Suspicions may leave a view with only the removed validator and one that has lost its log.
-        let could_empty_a_view = self.epochs_with_views().any(|terms| {
+        let could_empty_a_view = self.checks.epochs_with_views(&self.directory).any(|terms| {
             let has = |place| terms.record.members.iter().any(|it| it.place == place);
             matches!(action, Action::RemoveValidator { place, .. } if has(*place))
                 && self.member_without_log(terms).is_some()

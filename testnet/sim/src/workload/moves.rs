@@ -1,6 +1,7 @@
 //! The slot moves that the operators of a run approve, and the resubmissions that probe replay protection across them.
 
 use crate::checkers::{CheckResult, Promise, ensure};
+use crate::random::Random;
 use crate::report::MoveCounts;
 use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
@@ -9,7 +10,7 @@ use std::collections::VecDeque;
 use witan_ledger::moves::MoveStage;
 use witan_ledger::records::Record;
 use witan_ledger::shards::ShardStage;
-use witan_ledger::{BlockCommit, SLOTS};
+use witan_ledger::{BlockCommit, Directory, SLOTS};
 use witan_types::{Action, GroupId, IdentifiedTransaction, SlotAssignment};
 
 /// The lifetime of client transactions, which is also the lead time of a move.
@@ -30,32 +31,31 @@ impl Scenario {
     pub(crate) fn is_crash_sweep(&self) -> bool {
         matches!(self.inner_plan(), Plan::CrashInMove { .. })
     }
-}
 
-impl World {
     /// Draws a move or a cancellation. The root group may still refuse it, since it may have moved on.
-    pub(crate) fn draw_move(&mut self) -> Option<Action> {
-        let directory = std::sync::Arc::clone(&self.directory);
-        let action = if self.scenario.is_crash_sweep() {
+    pub(crate) fn draw_move(&self, directory: &Directory, random: &mut Random) -> Option<Action> {
+        let action = if self.is_crash_sweep() {
             let half = SlotAssignment { first: 0, last: SLOTS / 4, to: GroupId(2) };
             Action::MoveSlots { ranges: vec![half] }
-        } else if self.random.chance(4) {
+        } else if random.chance(4) {
             let active: Vec<u32> = directory.active_moves().map(|record| record.plan.id).collect();
-            Action::CancelMove { id: self.random.pick(&active)? }
-        } else if self.scenario.awaits_retirement(&self.directory) && self.random.chance(97) {
+            Action::CancelMove { id: random.pick(&active)? }
+        } else if self.awaits_retirement(directory) && random.chance(97) {
             return None;
         } else {
-            let first = u16::try_from(self.random.below(SLOTS.into())).ok()?;
-            let last = u16::try_from(u64::from(first) + self.random.below(1_500)).ok()?.min(SLOTS - 1);
-            let may_undo_drain = self.scenario.reshards() && self.random.chance(5);
+            let first = u16::try_from(random.below(SLOTS.into())).ok()?;
+            let last = u16::try_from(u64::from(first) + random.below(1_500)).ok()?.min(SLOTS - 1);
+            let may_undo_drain = self.reshards() && random.chance(5);
             let is_wanted =
                 |it: &GroupId| may_undo_drain || directory.stage(*it) == Some(&ShardStage::Active);
-            let to = self.random.pick(&directory.shards().filter(is_wanted).collect::<Vec<_>>())?;
+            let to = random.pick(&directory.shards().filter(is_wanted).collect::<Vec<_>>())?;
             Action::MoveSlots { ranges: vec![SlotAssignment { first, last, to }] }
         };
         directory.check_moves(&action).is_ok().then_some(action)
     }
+}
 
+impl World {
     /// Remembers a new transaction, and often submits an earlier one again.
     pub(crate) fn resubmit_after(&mut self, transaction: IdentifiedTransaction) {
         if self.load.moves.recent.len() == REMEMBERED {

@@ -65,16 +65,20 @@ impl fmt::Display for Prospect {
 }
 
 impl Scenario {
-    /// Turns the scenario into a fault-free performance prediction.
+    /// Turns the scenario into a fault-free performance prediction, with stand-in signatures and no followers.
+    /// [`Prospect::members`], if set, overrides [`Scenario::among`].
     #[must_use]
-    pub fn foretold(self, prospect: Prospect) -> Scenario {
+    pub fn foretold(mut self, prospect: Prospect) -> Scenario {
+        if self.seats().is_some() {
+            self.members.clear();
+        }
         let scenario = self.planned(Plan::Prospect(prospect));
-        Scenario { members: BTreeMap::new(), followers: 0, scheme: Scheme::StandIn, ..scenario }.seated()
+        Scenario { followers: 0, scheme: Scheme::StandIn, ..scenario }.seated()
     }
 
     /// Spreads the shards over the validators, if a prediction limits their size.
     pub(crate) fn seated(self) -> Scenario {
-        let Some(count) = self.prospect().and_then(|it| it.members) else { return self };
+        let Some(count) = self.seats() else { return self };
         let nodes = u32::try_from(self.nodes).unwrap_or(u32::MAX).max(1);
         let members_of = |group: GroupId| {
             let first = (group.0 - 1).saturating_mul(count.into()) % nodes;
@@ -84,6 +88,14 @@ impl Scenario {
             (group, places)
         };
         Scenario { members: self.groups().map(members_of).collect(), ..self }
+    }
+
+    pub(crate) fn is_foretold(&self) -> bool {
+        self.prospect().is_some() && self.followers == 0
+    }
+
+    fn seats(&self) -> Option<u16> {
+        self.prospect()?.members.filter(|_| self.is_foretold())
     }
 
     fn prospect(&self) -> Option<&Prospect> {
@@ -263,13 +275,9 @@ impl World {
         }
     }
 
-    fn blocks(&self) -> Height {
-        self.checks.groups.values().map(|chain| chain.agreement.newest()).sum()
-    }
-
     /// Ends the warm-up and starts measuring.
     pub(crate) fn begin_to_measure(&mut self) {
-        self.plan.meter.since = Some((self.queue.now_us(), self.blocks()));
+        self.plan.meter.since = Some((self.queue.now_us(), self.checks.blocks()));
         self.plan.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
         self.plan.meter.work = Work::default();
         self.net.machines.used();
@@ -292,7 +300,7 @@ impl World {
             tx_per_s: per_second(work.transactions),
             p50_ms: millis(0.5),
             p99_ms: millis(0.99),
-            blocks_per_s: per_second(self.blocks().saturating_sub(blocks)),
+            blocks_per_s: per_second(self.checks.blocks().saturating_sub(blocks)),
             processor_percent: (most(|used| used.cpu_ns) / (10 * us * cores)).min(100),
             processor_us_per_tx: processor / 1_000 / work.transactions.max(1),
             sent_kb_per_s: per_second(sent) / 1_000 / (used.len() as u64).max(1),

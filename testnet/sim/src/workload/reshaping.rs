@@ -4,6 +4,7 @@
 //! one. Then shards are added, emptied, refilled and drained in any order.
 
 use crate::checkers::{Promise, ensure};
+use crate::random::Random;
 use crate::scenario::Scenario;
 use crate::scenario::shape::Shape;
 use crate::world::World;
@@ -25,6 +26,16 @@ impl Scenario {
 
     fn ageing_shards(&self, directory: &Directory) -> impl Iterator<Item = GroupId> {
         directory.shards().filter(|it| it.0 > self.shards)
+    }
+
+    pub(super) fn draw_ageing(&self, directory: &Directory, random: &mut Random) -> Option<Action> {
+        let (group, shards) = (directory.next_group(), self.ageing_shards(directory).collect::<Vec<_>>());
+        if group < self.first_free() && shards.len() < AGEING_SHARDS {
+            let places = vec![random.pick(&directory.roster().validators)?.place];
+            return Some(Action::AddShard { group, engine: random.pick(&EngineKind::ALL)?, places });
+        }
+        let group = shards.into_iter().find(|it| directory.stage(*it) == Some(&ShardStage::Active))?;
+        Some(Action::DrainShard { group, ranges: Vec::new() })
     }
 }
 
@@ -51,17 +62,6 @@ impl World {
         } else if !self.progress.has_begun() {
             self.begin_workload();
         }
-    }
-
-    pub(super) fn draw_ageing(&mut self) -> Option<Action> {
-        let (group, shards) =
-            (self.directory.next_group(), self.scenario.ageing_shards(&self.directory).collect::<Vec<_>>());
-        if group < self.scenario.first_free() && shards.len() < AGEING_SHARDS {
-            let places = vec![self.random.pick(&self.directory.roster().validators)?.place];
-            return Some(Action::AddShard { group, engine: self.random.pick(&EngineKind::ALL)?, places });
-        }
-        let group = shards.into_iter().find(|it| self.directory.stage(*it) == Some(&ShardStage::Active))?;
-        Some(Action::DrainShard { group, ranges: Vec::new() })
     }
 
     /// Whether fewer shards have retired under load than the shape asks for.

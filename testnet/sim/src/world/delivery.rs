@@ -192,7 +192,7 @@ impl World {
         self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::Client(id));
         self.admit(at, group, vec![transaction.clone()]);
         let waits = self.nodes.node(at).process.as_ref().is_some_and(|process| process.host.is_pending(&id));
-        let liveness = self.checkers(group).liveness.as_ref();
+        let liveness = self.checks.of(group).liveness.as_ref();
         // Retry if the transaction was not admitted, for example because the mempool is full.
         if !waits && liveness.is_some_and(|liveness| liveness.misses(at, &id)) {
             self.schedule_replica(RESUBMIT_AFTER_US, at, group, ReplicaEvent::Submit(transaction));

@@ -24,9 +24,9 @@ impl World {
     /// Checks a block that an honest node has executed.
     pub(crate) fn check_epoch_block(&mut self, at: usize, commit: &Arc<BlockCommit>) {
         let group = commit.outcome.group;
-        let verdict = self.checkers(group).epochs.check_block(at, &commit.outcome);
+        let verdict = self.checks.of(group).epochs.check_block(at, &commit.outcome);
         self.record_group_result(group, verdict);
-        if !self.checkers(group).epochs.is_new(commit.outcome.height) {
+        if !self.checks.of(group).epochs.is_new(commit.outcome.height) {
             return;
         }
         if self.scenario.recovers() {
@@ -44,7 +44,7 @@ impl World {
         }
         let has_changed = group == GroupId::ROOT && self.learn_directory(commit);
         let directory = Arc::clone(&self.directory);
-        let verdict = self.checkers(group).epochs.executed(commit, &directory);
+        let verdict = self.checks.of(group).epochs.executed(commit, &directory);
         self.record_group_result(group, verdict);
         if has_changed {
             self.follow_shard_recoveries(commit);
@@ -83,7 +83,7 @@ impl World {
         for group in self.live_groups() {
             let Some(terms) = directory.record(group).map(|record| &record.terms) else { continue };
             self.trace.set_engine(group, terms.epoch(), adapter(terms.record.engine));
-            let chain = self.checkers(group);
+            let chain = self.checks.of(group);
             chain.seals.adopt(&directory);
             // The block that adds a shard may already order its second epoch.
             directory.founding(group).into_iter().for_each(|(first, _)| chain.epochs.founded(first));
@@ -111,7 +111,7 @@ impl World {
         {
             let (id, durable) =
                 (self.scenario.node_id(at), self.nodes.hosted(at, group).disk.durable_sealed_tip());
-            let verdict = self.checkers(group).epochs.signs((at, id), epoch, durable);
+            let verdict = self.checks.of(group).epochs.signs((at, id), epoch, durable);
             self.record_group_result(group, verdict);
         }
     }

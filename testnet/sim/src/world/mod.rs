@@ -50,12 +50,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
 use witan_ledger::Directory;
+use witan_ledger::configuration::Terms;
 use witan_ledger::reads::Cut;
 use witan_replica::attack::Attack;
 use witan_replica::host::NoCut;
 use witan_replica::host::inbound::Size;
 use witan_replica::{Now, Timer, WriteSeq};
-use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, Outcome};
 
 /// Interval of the periodic checks, in microseconds.
 pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
@@ -239,6 +240,41 @@ pub(crate) struct Checks {
     pub(crate) accountability: Accountability,
 }
 
+impl Checks {
+    /// Returns a group's checkers.
+    pub(crate) fn of(&mut self, group: GroupId) -> &mut GroupCheckers {
+        self.groups.get_mut(&group).expect("every running group has checkers")
+    }
+
+    pub(crate) fn is_dropped(&mut self, outcome: &Outcome) -> bool {
+        self.of(outcome.group).epochs.is_dropped(outcome.epoch, outcome.height)
+    }
+
+    pub(crate) fn blocks(&self) -> Height {
+        self.groups.values().map(|chain| chain.agreement.newest()).sum()
+    }
+
+    /// Returns the height of the shard that has made the least progress.
+    pub(crate) fn lowest_height(&self, directory: &Directory) -> Height {
+        // The root group is mostly idle and produces few blocks.
+        let others = directory.shards().filter_map(|group| self.groups.get(&group));
+        others.map(|chain| chain.agreement.newest()).min().unwrap_or(0)
+    }
+
+    /// The running and the next epochs of the primary-backup shards.
+    pub(crate) fn epochs_with_views<'a>(
+        &'a self,
+        directory: &'a Directory,
+    ) -> impl Iterator<Item = &'a Terms> {
+        let live = self.groups.iter().filter(|(group, _)| !directory.is_retired(**group));
+        let epochs = live.flat_map(|(group, chain)| {
+            let next = directory.record(*group).map(|it| &it.terms);
+            chain.epochs.terms(chain.epochs.running()).into_iter().chain(next)
+        });
+        epochs.filter(|terms| terms.record.engine.has_views())
+    }
+}
+
 /// What the plans and mutants track during a run.
 #[derive(Debug, Default)]
 pub(crate) struct PlanState {
@@ -380,11 +416,6 @@ impl World {
             .map(|(group, _)| group)
             .filter(|group| self.checks.groups.contains_key(group))
             .collect()
-    }
-
-    /// Returns a group's checkers.
-    pub(crate) fn checkers(&mut self, group: GroupId) -> &mut GroupCheckers {
-        self.checks.groups.get_mut(&group).expect("every running group has checkers")
     }
 
     /// Returns a node's index if it follows the protocol. Checkers ignore all other nodes.

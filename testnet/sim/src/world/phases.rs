@@ -12,7 +12,7 @@ use crate::workload::contracts;
 use crate::world::queue::EventQueue;
 use witan_ledger::execute::groups_of;
 use witan_types::action::THREE_PHASE_PROTOCOL;
-use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
+use witan_types::{GroupId, IdentifiedTransaction, Key, SignedTransaction};
 
 /// A run counts only if every shard decided this many blocks during the fault phase.
 const MIN_BLOCKS: u64 = 50;
@@ -119,21 +119,15 @@ impl World {
         }
     }
 
-    /// Returns the height of the shard that has made the least progress.
-    fn lowest_height(&self) -> Height {
-        // The root group is mostly idle and produces few blocks.
-        let others = self.directory.shards().filter_map(|group| self.checks.groups.get(&group));
-        others.map(|chain| chain.agreement.newest()).min().unwrap_or(0)
-    }
-
     pub(crate) fn inject_random_fault(&mut self) {
         if self.scenario.recovers() {
             return self.inject_between_disasters();
         }
         let kinds = self.faults.counts.len();
         let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
-        self.plan.counts =
-            self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS && !self.lacks_calls();
+        self.plan.counts = self.checks.lowest_height(&self.directory) >= MIN_BLOCKS / divisor
+            && kinds >= MIN_FAULT_KINDS
+            && !self.lacks_calls();
         if self.scenario.has_moves() {
             self.plan.counts &=
                 self.move_counts().done >= MIN_MOVES && (!self.scenario.reshards() || self.has_resharded());
@@ -203,7 +197,7 @@ impl World {
         }
         let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
         for group in self.live_groups() {
-            let (now_us, newest) = (self.queue.now_us(), self.checkers(group).agreement.newest());
+            let (now_us, newest) = (self.queue.now_us(), self.checks.of(group).agreement.newest());
             let honest = self.honest().filter(|at| self.nodes.hosts(*at, group));
             let liveness = match self.scenario.shape() {
                 None => Liveness::healed(now_us, newest, max_timeout_ms, honest),
@@ -239,13 +233,13 @@ impl World {
                 self.schedule_replica(1_000, at, group, ReplicaEvent::Submit(transaction.into()));
             }
         }
-        self.checkers(group).liveness = Some(liveness);
+        self.checks.of(group).liveness = Some(liveness);
     }
 
     /// Replaces the transactions that have expired. The deadline stays.
     pub(crate) fn renew_probes(&mut self) {
         for group in self.live_groups() {
-            if let Some(liveness) = self.checkers(group).liveness.take_if(|it| it.awaits_transactions()) {
+            if let Some(liveness) = self.checks.of(group).liveness.take_if(|it| it.awaits_transactions()) {
                 self.probe(group, liveness.without_transactions());
             }
         }

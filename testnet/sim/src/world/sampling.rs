@@ -61,7 +61,7 @@ impl World {
         };
         let status = replica.status(now);
         let verdict = bounds.check(&status);
-        let chain = self.checkers(group);
+        let chain = self.checks.of(group);
         chain.views = chain.views.max(status.consensus.map_or(0, |engine| engine.view));
         self.record_group_result(group, verdict);
         // Simulated operators never force a recovery.
@@ -166,7 +166,7 @@ impl World {
                     continue;
                 }
                 let store = self.nodes.hosted(at, group).disk.store.clone();
-                let durable = self.checkers(group).durability.at_end(at, &store);
+                let durable = self.checks.of(group).durability.at_end(at, &store);
                 self.record_group_result(group, durable);
             }
             self.check_conservation(at);
