@@ -107,8 +107,8 @@ fn pbft_conflict((kind, first): (u8, &[u8]), (next, second): (u8, &[u8])) -> Opt
     match (kind, next) {
         (PREPARE, PREPARE) => differs(decode(second)?).then_some("two blocks prepared at a height in a view"),
         (COMMIT, COMMIT) => differs(decode(second)?).then_some("two blocks committed at a height in a view"),
-        // A view change conflicts with an earlier commit vote if it reports the vote's height as neither decided nor
-        // prepared in the vote's view or later. `pbft::rules::hides` checks the same condition.
+        // After a commit vote, an honest member's view changes must report the vote's height: either as decided, or as
+        // prepared in the vote's view or a later view. `pbft::rules::hides` checks the same condition.
         (COMMIT, VIEW_CHANGE) => {
             let (next_view, claims): (u64, Claims) = decode(second)?;
             let is_reported =

@@ -16,13 +16,15 @@
 
 use witan_types::{EngineKind, Epoch, Header};
 
-/// A member's upper bound on the blocks that it has helped to decide: a round under HotStuff, and otherwise a height.
+/// A position that a member reports to readers: a round under HotStuff, and otherwise a height. The member has not
+/// helped to decide any block above this position.
 pub type Mark = u64;
 
 /// The position in `epoch` of a ledger whose latest block is `tip`: a round under HotStuff, and otherwise a height.
 pub fn reached(engine: EngineKind, epoch: Epoch, tip: &Header) -> Mark {
     match engine {
-        // A tip from another epoch, or the genesis block, counts as round 0: its `tag` is not a round of this epoch.
+        // A HotStuff header stores its round in `tag`. The genesis block and the blocks of other epochs have no round
+        // in this epoch, so they count as round 0.
         EngineKind::HotStuff if tip.epoch != epoch || tip.height == 0 => 0,
         EngineKind::HotStuff => tip.tag,
         EngineKind::Pbft | EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup => tip.height,

@@ -11,9 +11,9 @@ pub enum Statement {
         /// Whether the vote is of the last phase: a HotStuff order vote or a PBFT commit vote. The sender must account
         /// for such a vote in its later timeouts or view changes.
         is_final: bool,
-        /// The round or view.
+        /// The HotStuff round or PBFT view in which the vote was cast.
         view: u64,
-        /// The block's round or height.
+        /// The block's round under HotStuff, or its height under PBFT.
         number: u64,
         /// The block.
         block: BlockId,
@@ -22,8 +22,8 @@ pub enum Statement {
     Report {
         /// The round or view that the sender abandons.
         view: u64,
-        /// The message accounts for the sender's last-phase votes (HotStuff order votes or PBFT commit votes) up to
-        /// this round or height. It may omit higher votes.
+        /// The round of the timeout's highest QC, or the view change's decided height. An order vote or commit vote at
+        /// or below this number cannot conflict with the message. A higher vote may prove that the sender hid it.
         covers: u64,
     },
 }

@@ -4,10 +4,10 @@ use crate::engine::{Evidence, Instance, Rejected};
 use std::collections::BTreeSet;
 use witan_types::{Block, Committee, QuorumSignatures, Signature, Signed, ValidatorIndex};
 
-/// Checks that a block belongs to an instance, and has the payload that its header commits to.
+/// Checks that a block has the chain, group and epoch of `instance`, and that its payload matches its header.
 ///
 /// # Errors
-/// The first check that it fails.
+/// The first check that the block fails.
 pub fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     let header = &block.header;
     if (header.chain, header.group, header.epoch) != (instance.chain, instance.group, instance.epoch) {
@@ -26,7 +26,7 @@ pub fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
 /// The context for verifying a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Verifier<'a, J> {
-    /// The scope in which signatures must be valid.
+    /// The chain, group and epoch for which messages must be signed.
     pub(crate) instance: &'a Instance,
     pub(crate) committee: &'a Committee,
     /// The engine's rules.

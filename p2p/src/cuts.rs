@@ -17,7 +17,7 @@ pub enum Cut {
     Both,
 }
 
-/// The active cuts. While there are none, a check costs only one atomic load.
+/// The injected partitions that are in effect. While there are none, checking a message costs only one atomic load.
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
     any: AtomicBool,

@@ -13,8 +13,8 @@ use tokio::time::{Sleep, sleep};
 /// lookup only after answering the last, so an honest peer stays below this.
 const MAX_WAITING: usize = 64;
 
-/// Releases one message per peer and interval. There is no initial burst, so reconnecting with a fresh key gains
-/// nothing.
+/// Queues inbound messages, and releases one message from each peer in every interval. A new peer is allowed no initial
+/// burst, so reconnecting with a fresh key gains nothing.
 pub(crate) struct Pacer<T> {
     interval: Duration,
     waiting: BTreeMap<PeerId, VecDeque<(ConnectionId, T)>>,

@@ -70,7 +70,7 @@ pub(crate) enum Command {
 /// A message from a reader, writer or resolver task to the swarm task.
 #[derive(Debug)]
 enum Notice {
-    /// The writer on this connection has ended.
+    /// The task that writes frames to the peer on this connection has ended.
     WriterEnded(NodeId, ConnectionId),
     /// A peer violated the protocol on its validator link.
     Misbehaved(NodeId, Misbehaviour),
@@ -88,9 +88,10 @@ struct Peer {
     readers: VecDeque<AbortHandle>,
     /// The rate limit on the peer's gossip and requests.
     allowance: Allowance,
-    /// When to ban the peer, if it has identified itself with another chain.
+    /// When to ban the peer. This is set if the peer's identify message names a different chain.
     ban_at: Option<Instant>,
-    /// If `true`, a disconnect is reported as a refused handshake: this node dialed, and awaits the peer's identify.
+    /// Whether this node dialed the peer and still awaits its identify message. If the peer disconnects during that
+    /// wait, the handshake is reported as refused.
     close_means_refusal: bool,
     /// Whether the peer has sent an identify message that could not be decoded.
     is_unreadable: bool,
@@ -112,7 +113,8 @@ pub(crate) struct Driver {
     ping_interval: Duration,
     members: Members,
     topics: BTreeMap<TopicHash, Topic>,
-    /// The sealed-header topics of the groups in which this node is a member. Subscribed only while `forwards_headers`.
+    /// The gossip topics that carry the quorum-signed headers of this node's own groups. The node subscribes to them
+    /// only while `forwards_headers` is true.
     own_headers: Vec<Topic>,
     forwards_headers: bool,
     dialer: Dialer,

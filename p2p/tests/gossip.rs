@@ -11,11 +11,13 @@ use witan_p2p::{Limits, MAX_GOSSIP_BYTES, NetworkConfig, NetworkEvent, Topic};
 use witan_types::sha256;
 
 const TOPIC: Topic = Topic::Transactions(GROUP);
-/// More ids than fit in a control message of 16 KiB.
+/// A number of messages so large that their IDs do not fit in a gossipsub control message of 16 KiB.
 const MANY: u32 = 700;
-/// The number of messages published before waiting for their arrival. Small enough to fit in every queue.
+/// The number of messages that a test publishes before it waits for them to arrive. This many messages fit in every
+/// queue.
 const STEP: u32 = 100;
-/// Covers the three gossipsub heartbeats that advertise the first messages, at 5, 6 and 7 s after startup.
+/// How long to wait for the three gossipsub heartbeats that advertise the first messages. They occur 5, 6 and 7 s after
+/// startup.
 const HEARTBEATS: Duration = Duration::from_millis(7_200);
 /// The largest payload that a node sends.
 const LARGEST_SENT: usize = MAX_GOSSIP_BYTES - 8_448;
@@ -69,7 +71,8 @@ async fn fourteen_nodes_still_hear_a_publisher_after_it_advertises_hundreds_of_m
     }
 }
 
-/// A plain gossipsub peer that keeps no mesh, so that it and the node advertise their ids to each other.
+/// A plain gossipsub peer that keeps no mesh. Gossipsub advertises message IDs only outside the mesh, so this peer and
+/// the node advertise their message IDs to each other.
 struct PlainPeer {
     publish: mpsc::UnboundedSender<Vec<u8>>,
     heard: mpsc::UnboundedReceiver<Vec<u8>>,

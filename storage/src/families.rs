@@ -3,12 +3,12 @@
 /// The access pattern of a column family, which determines its tuning.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shape {
-    /// Written and read in order, and deleted soon.
+    /// Records are written and read in order, and are deleted soon after they are written.
     Log,
     /// Read by point lookups whenever a block executes. The size depends on the current state, not on the chain's
     /// length.
     State,
-    /// Point lookups. Grows with the chain.
+    /// The family is read by point lookups, and grows with the chain.
     Lookup,
     /// Small values, read by range scans.
     Order,
@@ -37,8 +37,8 @@ pub(crate) const FAMILIES: [Family; 11] = [
 
 /// The current state: maps each key to its newest entry, or to the location of that entry in [`CHANGES`].
 ///
-/// This family also holds the undo records of recent blocks. An undo record has the previous values of the ledger's
-/// internal keys that its block changed.
+/// This family also holds an undo record for each recent block. When a block changes the ledger's internal keys, its
+/// undo record keeps their previous values.
 pub(crate) const STATE: &str = "state";
 /// Each block's state changes, keyed by height. A change names a key, and holds the key's new entry, a deletion, or the
 /// items appended to the key's list. Changes to the ledger's internal keys are omitted, because the history of those
@@ -47,8 +47,8 @@ pub(crate) const CHANGES: &str = "changes";
 /// The history index: maps (key, height) to the location of that change in [`CHANGES`]. The height's bits are inverted,
 /// so that the newest version sorts first.
 ///
-/// When blocks are pruned, the last version that they wrote of each key is copied into the index itself, unless that
-/// version is a deletion. All other versions from those blocks are dropped.
+/// Pruning keeps only each key's newest version among the pruned blocks, and copies that version into the index itself.
+/// If that version is a deletion, it is dropped too.
 pub(crate) const HISTORY: &str = "history";
 /// Compressed blocks, keyed by height. A stored block omits the values that [`CHANGES`] already holds. In ledger
 /// formats below 11, it omits such values only if they are large.

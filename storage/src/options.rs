@@ -1,6 +1,9 @@
-//! RocksDB tuning. The two instances use about 70 MB in total: the shared block cache, the write buffers, and the
-//! state's indexes and filters, which stay outside the cache because every block needs them. Families that grow with
-//! the chain load partitioned indexes and filters through the cache, so their memory use stays nearly constant.
+//! RocksDB tuning. A node has two RocksDB instances: the consensus log and the ledger.
+//!
+//! Together they use about 70 MB of memory for a shared block cache, the write buffers, and the indexes and filters of
+//! the state column family. Those indexes and filters stay outside the cache, because executing any block needs them.
+//! The column families that grow with the chain load their indexes and filters through the cache, one partition at a
+//! time, so their memory use stays nearly constant.
 
 use crate::error::StorageError;
 use crate::families::{Family, HISTORY, Shape};
@@ -13,11 +16,12 @@ use std::fmt;
 use std::process;
 use std::sync::Arc;
 
-/// The default size of the block cache that both instances share, in bytes.
+/// The default size in bytes of the RocksDB block cache, which the ledger and the consensus log share.
 pub const DEFAULT_CACHE_BYTES: usize = 24 * 1024 * 1024;
 /// The default number of keys of each group's state tree that stay in memory.
 pub const DEFAULT_RESIDENT_KEYS: u32 = 2_000_000;
-/// The exit code after a disk failure in a read that cannot return an error.
+/// The exit code for a disk failure during a read. Some reads have no way to return an error to their caller, so by
+/// default the process exits instead.
 pub const EXIT_DISK_FAILED: i32 = 3;
 
 /// The total size of the ledger's write buffers, including those being flushed.
@@ -26,9 +30,10 @@ const LEDGER_BUFFER_BYTES: usize = 32 * 1024 * 1024;
 const SEQUENCE_BUFFER_BYTES: usize = 3 * 1024 * 1024;
 /// The size of a ledger write buffer for keys written in random order. It is small so that inserts hit the CPU cache.
 const RANDOM_BUFFER_BYTES: usize = 512 * 1024;
-/// The number of random-order write buffers that are flushed into one file.
+/// The number of write buffers that are flushed into one file, in a column family written in random key order.
 const RANDOM_BUFFERS_PER_FLUSH: i32 = 4;
-/// The maximum number of random-order write buffers per family, including those that await a flush.
+/// The maximum number of write buffers of a column family written in random key order, including the buffers that await
+/// a flush.
 const MAX_RANDOM_BUFFERS: i32 = 10;
 /// The size of a write buffer of the consensus log. Each column family has at most two buffers. Even under full load a
 /// buffer takes seconds to fill, so most of its records are already deleted when it is flushed.
@@ -39,12 +44,12 @@ const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
 const MAX_RANGE_TOMBSTONES: u32 = 512;
 /// The size of a write buffer of a low-volume column family.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
-/// The total size of the consensus log's write-ahead log files that forces a flush.
+/// The RocksDB instance that stores the consensus log is flushed once its write-ahead log files total this size.
 const MAX_WAL_BYTES: u64 = 64 * 1024 * 1024;
 /// The total size of the ledger's write-ahead log files that forces a flush. Low-volume families never fill a write
 /// buffer, so their unflushed writes keep the log near this size. Startup replays the whole log.
 const MAX_LEDGER_WAL_BYTES: u64 = 24 * 1024 * 1024;
-/// The maximum number of open table files per instance.
+/// The maximum number of table files that each RocksDB instance keeps open.
 const OPEN_TABLES: u16 = 256;
 /// The maximum number of table files that the ledger and the consensus log have open together.
 pub const MAX_OPEN_TABLES: u64 = 2 * OPEN_TABLES as u64;
@@ -58,15 +63,16 @@ pub(crate) const MIN_BLOB_BYTES: u64 = 256;
 const BLOB_FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// The number of sorted runs that triggers a compaction in a family written in key order.
 const SEQUENCE_MERGE_TRIGGER: i32 = 8;
-/// The number of sorted runs that triggers a compaction in a random-order family. A read may search every run.
+/// The number of sorted runs that triggers a compaction in a column family written in random key order. A read may have
+/// to search every run.
 const RANDOM_MERGE_TRIGGER: i32 = 16;
-/// The minimum number of runs in a compaction of a random-order family.
+/// The minimum number of sorted runs that one compaction merges, in a column family written in random key order.
 const MIN_MERGE_WIDTH: i32 = 4;
 /// An older run joins a compaction if `run size <= total size of the selected runs * (1 + SIZE_RATIO_PERCENT / 100)`.
 const SIZE_RATIO_PERCENT: i32 = 50;
 /// Writes are throttled once this many files await compaction. Full load produces that many in a minute.
 pub(crate) const SLOW_AT_FILES: i32 = 64;
-/// Writes stop at a backlog of this many files, until compaction catches up.
+/// Writes stop once this many files await compaction, and resume when compaction catches up.
 pub(crate) const STOP_AT_FILES: i32 = 96;
 /// Files are synced incrementally in steps of this size, so that a flush does not stall the log's fsyncs.
 const BYTES_PER_SYNC: u64 = 1024 * 1024;
@@ -76,7 +82,7 @@ const FILE_BUFFER_BYTES: u64 = 64 * 1024;
 const INFO_LOG_BYTES: usize = 1024 * 1024;
 const INFO_LOGS: usize = 2;
 
-/// The callback for a disk failure in a read that cannot return an error.
+/// A callback that handles disk failures during reads whose interface has no way to return an error.
 pub type FailureHandler = Arc<dyn Fn(StorageError) + Send + Sync>;
 
 /// Options for opening the storage.
@@ -86,7 +92,7 @@ pub struct Options {
     /// [`EXIT_DISK_FAILED`]. If the handler returns, the read behaves as if nothing were stored, except that a failed
     /// read of a state tree page panics.
     pub on_failure: FailureHandler,
-    /// The block cache that both instances share, in bytes.
+    /// The size in bytes of the RocksDB block cache, which the ledger and the consensus log share.
     pub cache_bytes: usize,
     /// How many keys of each group's state tree stay in memory, at about 115 bytes each.
     pub resident_keys: usize,
@@ -162,7 +168,7 @@ impl Shape {
     }
 }
 
-/// The kinds of instance.
+/// What a RocksDB instance stores.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
     /// The consensus log.
@@ -199,7 +205,8 @@ impl Role {
 pub(crate) fn database(role: Role) -> rocksdb::Options {
     let mut options = match role {
         Role::Consensus | Role::Signer => rocksdb::Options::default(),
-        // Otherwise a compaction preallocates space by the size of its input, even if all the input is pruned.
+        // Disable preallocation. With it, a compaction reserves disk space according to the size of its input, even if
+        // pruning discards all of that input.
         Role::Ledger => with_option("allow_fallocate=false"),
     };
     options.create_if_missing(true);
@@ -246,7 +253,7 @@ pub(crate) fn families(
     families.iter().map(descriptor).collect()
 }
 
-/// The options for writing a table file of a column family outside the database.
+/// The options for writing a standalone SST file for a column family of this shape.
 pub(crate) fn table_writer(shape: Shape) -> rocksdb::Options {
     family(shape, &Cache::new_lru_cache(0))
 }
@@ -307,7 +314,8 @@ fn use_universal_compaction(options: &mut rocksdb::Options) {
     options.set_ttl(0);
 }
 
-/// Makes compactions rarer and wider. With a low trigger, the newest two or three files would be merged repeatedly.
+/// Makes compactions run less often and merge more files at a time. If a few files were enough to trigger a compaction,
+/// the newest two or three would be merged repeatedly.
 fn widen_compactions(options: &mut rocksdb::Options) {
     let mut merging = UniversalCompactOptions::default();
     merging.set_min_merge_width(MIN_MERGE_WIDTH);
@@ -316,7 +324,8 @@ fn widen_compactions(options: &mut rocksdb::Options) {
     options.set_level_zero_file_num_compaction_trigger(RANDOM_MERGE_TRIGGER);
 }
 
-/// Combines several write buffers per flush, because the buffers of random-order families are small.
+/// Makes each flush combine several write buffers into one file. Column families written in random key order have small
+/// buffers, so flushing each buffer separately would create many small files.
 fn flush_several_buffers(options: &mut rocksdb::Options) {
     options.set_min_write_buffer_number_to_merge(RANDOM_BUFFERS_PER_FLUSH);
     options.set_max_write_buffer_number(MAX_RANDOM_BUFFERS);

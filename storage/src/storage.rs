@@ -109,7 +109,8 @@ impl Storage {
         &self.dir
     }
 
-    /// Free bytes for this user on the fuller of the file systems that hold the ledger and the consensus log.
+    /// The free bytes available to this user. If the ledger and the consensus log are on different file systems,
+    /// returns the smaller amount.
     ///
     /// # Errors
     /// If the free space cannot be determined.

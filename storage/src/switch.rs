@@ -1,8 +1,8 @@
-//! Replacement of the whole ledger database, atomic under a crash at any point.
+//! Replaces the whole ledger database during a restore. The replacement is atomic, even if the node crashes.
 //!
 //! The new database is built in a subfolder, because the ledger's folder may be a mount point, which cannot be renamed.
 //! Renaming the subfolder commits the restore. Two idempotent phases then move the old files out and the new files in.
-//! If they are interrupted, the next opening finishes them.
+//! If they are interrupted, they are finished the next time the database is opened.
 
 use crate::error::StorageError;
 use crate::files::{remove_if_present, rename_durably, sync_parent};
@@ -20,7 +20,8 @@ pub(crate) const OUTGOING: &str = "restore-outgoing";
 /// The folder of the databases that a restore or a state sync replaced. Only the operator deletes them.
 pub(crate) const REPLACED: &str = "replaced";
 
-/// Deletes an uncommitted restore, and finishes a committed one.
+/// Cleans up after an interrupted restore. If the restore was committed, finishes the switch to the new database.
+/// Otherwise deletes the partly built database.
 pub(crate) fn recover(folder: &Path) -> Result<(), StorageError> {
     let recovered = remove_if_present(&folder.join(STAGING)).and_then(|_| switch(folder, &mut || Ok(())));
     recovered.map(drop).map_err(|error| StorageError::from_io(&error, folder))
@@ -31,7 +32,8 @@ pub(crate) fn is_switching(folder: &Path) -> bool {
     [COMMITTED, INCOMING].iter().any(|name| folder.join(name).exists())
 }
 
-/// Moves a committed database into place. `step` runs before each change, so that tests can interrupt it.
+/// Finishes a committed restore by moving the new database into `folder`. Returns the folder to which the old files
+/// were moved, if any. `step` runs before each file system change, so that tests can interrupt the switch.
 pub(crate) fn switch(folder: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<Option<PathBuf>> {
     let [committed, incoming, outgoing] = [COMMITTED, INCOMING, OUTGOING].map(|name| folder.join(name));
     if committed.exists() {

@@ -75,7 +75,8 @@ impl TornEnd {
         Ok(Some(TornEnd { log, bytes }))
     }
 
-    /// Restores the torn record. Used when opening still fails, so that a refused log stays unchanged.
+    /// Appends the torn record to the log again. This is called if the database fails to open even without the record,
+    /// so that the failed attempt leaves the log unchanged.
     ///
     /// # Errors
     /// If the disk fails.

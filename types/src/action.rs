@@ -19,30 +19,34 @@ pub const FIRST_PROTOCOL: u32 = 1;
 pub const NEWEST_PROTOCOL: u32 = 7;
 /// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
-/// The protocol version that introduced slot moves, and adding and retiring shards.
+/// The protocol version that made it possible to move hash slots between shards, and to add and retire shards.
 pub const MOVES_PROTOCOL: u32 = 3;
 /// The protocol version that introduced the Paxos and primary-backup engines.
 pub const FAILOVER_PROTOCOL: u32 = 4;
-/// The protocol version that introduced expiring keys, bounds on counters and write permissions.
+/// The protocol version that introduced expiring keys, bounded counters, and write permissions.
 pub const LEASES_PROTOCOL: u32 = 5;
-/// The protocol version that introduced recovery generations and limits on spares.
+/// The protocol version that introduced two actions. `StartGeneration` recovers a group without reusing key versions,
+/// and `SetSpares` limits which validators may replace a failed member of a primary-backup shard.
 pub const GENERATIONS_PROTOCOL: u32 = 6;
-/// The protocol version that introduced the open budget and the reserve of expiring keys.
+/// The protocol version that introduced `SetOpenBudget`, which limits the bytes written by accounts that are not
+/// allowed signers. This version also reserves capacity for expiring keys under write-protected prefixes.
 pub const BUDGET_PROTOCOL: u32 = 6;
 /// The protocol version that introduced contracts.
 pub const CONTRACTS_PROTOCOL: u32 = 6;
-/// The protocol version that introduced forced writes.
+/// The protocol version that introduced forced writes, which set a key regardless of its owner. Only development
+/// networks accept them.
 pub const FORCE_PROTOCOL: u32 = 6;
 /// The protocol version that introduced three-phase commit.
 pub const THREE_PHASE_PROTOCOL: u32 = 6;
-/// The protocol version that introduced channel repairs. From this version on, an added shard also starts at a
-/// previously unused epoch number, and the deadlines of slot moves scale with the base timeout.
+/// The protocol version that introduced `RepairChannels`, which reconnects two shards after a recovery has lost
+/// messages between them. From this version on, an added shard also starts at a previously unused epoch number, and the
+/// deadlines for moving hash slots scale with the base timeout.
 pub const REPAIRS_PROTOCOL: u32 = 7;
-/// The maximum number of slot ranges in one action: one for each slot.
+/// The maximum number of hash slot ranges in one action. It allows a separate range for every slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
 pub const MAX_ACTION_ACCOUNTS: usize = 256;
-/// The maximum number of transactions that one repair commits.
+/// The maximum number of prepared transactions that one `RepairChannels` action can commit.
 pub const MAX_REPAIR_COMMITS: usize = 256;
 
 /// Identifies one incarnation of a validator's consensus log in a group. An epoch lists a log ID for each member, and a
@@ -298,7 +302,8 @@ pub enum Action {
 }
 
 impl Action {
-    /// Builds the action for a recovery. Generation 0 gives `Recover`, the form of protocol versions 2 to 5.
+    /// Builds the action for a recovery: `Recover` if `generation` is 0, and otherwise `StartGeneration`. Protocol
+    /// versions 2 to 5 support only `Recover`.
     pub fn recover(recovery: Recovery, generation: u32) -> Action {
         match generation {
             0 => Action::Recover { recovery },

@@ -19,7 +19,7 @@ pub enum PlantedFault {
     OrderVoteAfterTimeout,
     /// A vote is cast for a proposal whose parent is below the highest QC in its timeout certificate.
     TimeoutMaximumIgnored,
-    /// A certified child makes its parent final across a gap of rounds.
+    /// A certified child makes its parent final even though their rounds are not consecutive.
     CommitAcrossGap,
     /// A vote is sent without being persisted, so after a crash the validator votes again in the same round.
     VoteWithoutRecord,
@@ -137,7 +137,8 @@ impl SafetyRules {
         !self.0.is(PlantedFault::HighestNotLearnt)
     }
 
-    /// The blocks to emit, oldest first. `path` descends from a final block to the child of `decided`.
+    /// The blocks to emit, oldest first. `path` lists a final block and its ancestors, newest first, down to the child
+    /// of `decided`.
     pub(super) fn blocks_to_emit(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
         let mut places = ascending(path, emitted);
         if self.0.is(PlantedFault::NewestFirst) {

@@ -150,9 +150,9 @@ impl HotStuff {
         self.send_certificates(member, 0);
     }
 
-    /// Sends this member's highest certificates to `member`, subject to a rate limit. The first call for each higher
-    /// `round` bypasses the limit, because the group may be waiting for `member` to catch up. Pass round 0 to always
-    /// apply the limit.
+    /// Sends this member's highest certificates to `member`, subject to a rate limit. A call bypasses the limit if its
+    /// `round` is higher than in earlier calls for `member`, because the group may be waiting for `member` to catch up.
+    /// Pass round 0 to always apply the limit.
     fn send_certificates(&mut self, member: ValidatorIndex, round: Round) {
         let limit = (self.now, self.setup.base_timeout / 2);
         if member == self.setup.me || self.sync.catch_up_limit.new_above(member, limit, round).is_none() {

@@ -39,8 +39,8 @@ pub enum PlantedFault {
     NewestFirst,
     /// A decided block is emitted again with its descendants.
     DecidedAgain,
-    /// A member votes for re-proposed blocks above its high water mark. Its view change then omits the votes that do
-    /// not fit.
+    /// A member votes for re-proposed blocks above its high water mark. A view change can report only a limited number
+    /// of heights, so the member's next view change omits the excess votes.
     VoteBeyondWindow,
     /// A remote signer is asked to sign a message before the message's log record is durable.
     SignsBeforeDurable,
@@ -125,7 +125,8 @@ impl SafetyRules {
         authors.is_sorted_by(|a, b| a < b) || self.0.is(PlantedFault::SignatoryRepeated)
     }
 
-    /// The blocks to emit, oldest first. `path` descends from a final block to the child of `decided`.
+    /// The blocks to emit, oldest first. `path` lists a final block and its ancestors, newest first, down to the child
+    /// of `decided`.
     pub(super) fn blocks_to_emit(&self, path: &[Place], decided: Place, emitted: Height) -> Vec<Place> {
         let mut places = ascending(path, emitted);
         if self.0.is(PlantedFault::NewestFirst) {

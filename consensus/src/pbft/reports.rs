@@ -152,7 +152,7 @@ pub struct NewView {
     /// The members' claims, ascending by author.
     #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
     pub signatories: Vec<Signatory>,
-    /// The certificates that prove the members' claims of prepared blocks at heights above `decided`.
+    /// The certificate of the highest decided block that any of the members reports. The view starts from this block.
     pub decided: FinalCertificate,
     /// The prepared certificates for the claims above `decided`.
     #[borsh(deserialize_with = "bounded::<MAX_PROOFS, _, _>")]
@@ -213,7 +213,7 @@ impl NewView {
     }
 
     /// Converts the members' claims to the form that the safety rules use, omitting claims that have no certificate. In
-    /// a valid message, that affects only claims at or below the view's starting block.
+    /// a valid message, only claims at or below the height of `decided` can lack a certificate.
     pub(super) fn reports(&self) -> Vec<Report> {
         let links = self.prepared.iter().map(|proof| proof.prepared().link);
         let links: BTreeMap<Point, Link> = links.map(|link| (link.point(), link)).collect();

@@ -16,13 +16,14 @@ impl Pbft {
             return;
         }
         let Some((decided, prepared)) = self.report() else {
-            // This member has too many undecided commit votes to fit in a report, and must catch up first. Restart the
-            // new-view timer to retry later. The progress timer already restarts with each decision.
+            // This member has cast commit votes for more undecided blocks than a view change can report, so it must
+            // catch up first. Restart the new-view timer to retry later. The progress timer needs no restart here,
+            // because each decision restarts it.
             self.running.new_view = None;
             return;
         };
-        // Record the leader as failed, so that this member waits less for it in later turns. A leader that produced
-        // blocks and merely reached its turn's time limit has not failed.
+        // Record the leader as failed, so that this member times out sooner when that validator leads again. A leader
+        // that produced blocks and merely reached its turn's time limit has not failed.
         if !(self.turns.is_nearly_over(&self.setup) && self.turns.has_decided()) {
             self.doubts.failed(self.leader(self.decided.height.saturating_add(1)));
         }
@@ -102,7 +103,8 @@ impl Pbft {
         !self.promises.is_active() && asking.count() >= self.setup.committee.quorum()
     }
 
-    /// Signs and broadcasts the new view, if a quorum has requested it and this member is its first leader.
+    /// Signs and broadcasts the new-view message, if a quorum has requested the view and this member leads the view's
+    /// first height.
     fn try_new_view(&mut self) {
         let view = self.promises.view;
         let asking = || self.view_changes.iter().filter(|(_, change)| change.view == view);

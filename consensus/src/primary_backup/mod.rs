@@ -57,7 +57,7 @@ pub type Record = replication::Record<Ballot>;
 /// A message between members.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
-    /// The normal case.
+    /// A message of the protocol that replicates blocks within a view.
     Replication(replication::Message<Ballot>),
     /// A backup asks the primary for a heartbeat.
     Ping,
@@ -73,7 +73,7 @@ impl From<replication::Message<Ballot>> for Message {
     }
 }
 
-/// The heartbeat timer. It has a serial number, by which stale timeouts are ignored.
+/// The heartbeat timer. Its serial number lets the engine recognize and ignore stale timeouts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Timer(pub u64);
 

@@ -12,8 +12,8 @@ use witan_types::ValidatorIndex;
 pub(super) type Votes = BTreeSet<ValidatorIndex>;
 
 impl Raft {
-    /// Whether a leader was heard from within the base timeout (thesis, sections 6.2 and 9.6). True on the leader
-    /// itself, unless it has work and no quorum responds.
+    /// Whether this member has heard from a leader within the base timeout (thesis, sections 6.2 and 9.6). On the
+    /// leader itself, this is true if the leader is idle or has heard from a quorum within that time.
     fn hears_leader(&self) -> bool {
         let recent =
             |heard: crate::engine::Tick| self.now.0.saturating_sub(heard.0) < self.setup.base_timeout;
@@ -40,7 +40,7 @@ impl Raft {
     }
 
     /// Sends `member` a pre-vote request without starting an election. If `member` is the leader, it responds with a
-    /// heartbeat, from which the sender learns who leads.
+    /// heartbeat, which tells this node who leads.
     pub(super) fn look_for_leader(&mut self, member: ValidatorIndex) {
         let request = self.request(self.term().saturating_add(1), false);
         self.send_to(member, Message::PreVote(request));
@@ -60,7 +60,8 @@ impl Raft {
         }
     }
 
-    /// Becomes a candidate in the next term. Its own vote counts only once it is durable (section 5.2).
+    /// Becomes a candidate in the next term. The candidate counts its own vote only once the vote is durable (section
+    /// 5.2).
     fn campaign(&mut self, handed_over: bool) {
         let term = self.term().saturating_add(1);
         self.role = Role::Candidate(Votes::new());

@@ -117,8 +117,8 @@ use state::Recorded;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Committee, EngineKind, FaultModel, Height, SealedHeader, ValidatorIndex};
 
-/// The term and vote are written again after this many records. The write-ahead log must keep their latest record, so
-/// an old one would hold back truncation.
+/// The term and vote are written again after this many records. The write-ahead log cannot be truncated past the latest
+/// record of the term and vote, so that record must stay recent.
 const REWRITE_AFTER: Seq = 8;
 
 /// A member's role in the current term.

@@ -17,7 +17,8 @@ const REWRITE_AFTER: Seq = 8;
 #[derive(Clone, Debug)]
 pub(crate) struct Acceptor<B> {
     promised: B,
-    /// The sequence numbers of the current promise's first record and of its latest rewrite.
+    /// The sequence numbers of the first and the latest log record of the current promise. The promise is written again
+    /// periodically, so that older records can be truncated.
     promise_records: Option<(Seq, Seq)>,
     /// The accepted blocks, each with the highest ballot recorded for that block itself. Accepting a block implicitly
     /// accepts its ancestors too, but does not update their ballots here.
@@ -169,7 +170,7 @@ impl<B: Copy + Ord + Default> Acceptor<B> {
         self.accept_up_to(last);
     }
 
-    /// Accepts a new block in place of those at and above its height.
+    /// Accepts a new block, and discards any accepted blocks at the same height or above.
     pub(super) fn accept(&mut self, block: Arc<Block>) {
         if let Some((first, _)) =
             self.promise_records.filter(|(_, latest)| self.newest >= latest + REWRITE_AFTER)

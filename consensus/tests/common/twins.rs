@@ -48,7 +48,7 @@ pub struct Schedules<'a> {
     pub partings: Partings,
 }
 
-/// The totals of an enumeration.
+/// Counts of the schedules that were run, and of their outcomes.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Played {
     /// Schedules run.

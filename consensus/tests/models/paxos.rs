@@ -43,9 +43,10 @@ struct Acceptor {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct State {
     acceptors: [Acceptor; 3],
-    /// Each ballot's proposals, once it has finished phase one.
+    /// For each ballot, the chain that its leader has proposed, or `None` until the leader finishes phase one.
     proposed: [Option<Chain>; MAX_BALLOTS],
-    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
+    /// Whether any step so far lowered a member's floor: the lowest height that the member may report to a reader from
+    /// then on. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 

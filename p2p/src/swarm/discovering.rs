@@ -1,4 +1,5 @@
-//! The driver's side of discovery: it passes events in, and gives the discovered addresses to the dialer.
+//! Connects the swarm task to peer discovery: passes libp2p events to discovery, and discovered addresses to the
+//! dialer.
 
 use super::Driver;
 use crate::address::{PeerAddress, node_of, peer_of};
@@ -36,7 +37,8 @@ impl Driver {
         let Some((id, connection)) = peer.and_then(|peer| Some((peer.id, peer.connections.back()?))) else {
             return;
         };
-        // An inbound non-validator is not trusted to enter the routing table or to report this node's address.
+        // A non-validator that dialed this node is not trusted. It is not added to the routing table, and its report of
+        // this node's address is ignored.
         if self.members.validators.contains(&id) || (!connection.inbound && self.members.lists(&id)) {
             discovery.on_identified(kademlia, (id, connection.address), &info.observed_addr);
         }

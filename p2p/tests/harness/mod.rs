@@ -145,7 +145,7 @@ impl Node {
         }
     }
 
-    /// The next request, to be answered with the token.
+    /// Waits for the next inbound request. Returns its sender, the token needed to respond, and its payload.
     pub async fn request(&mut self) -> (NodeId, ResponseToken, Vec<u8>) {
         loop {
             match within("a request", self.events.recv()).await.expect("the network has ended") {

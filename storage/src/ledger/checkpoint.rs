@@ -93,14 +93,14 @@ impl TreeBuilder {
     /// If the disk fails.
     ///
     /// # Panics
-    /// If a key is in a slot that the tree does not own.
+    /// If a key belongs to a hash slot that the tree does not own.
     pub fn add(&mut self, entries: &[(Key, Entry)]) -> Result<(), StorageError> {
         let hashes = entries.iter().map(|(key, entry)| (key, Some(entry.hash())));
         self.tree = self.tree.take().map(|tree| tree.update(hashes));
         self.pages.write_backlog()
     }
 
-    /// Saves the tree as the store's checkpoint at `height`.
+    /// Saves the tree as the store's checkpoint at `height`, and returns whether the checkpoint was saved.
     ///
     /// # Errors
     /// If the disk fails.

@@ -14,8 +14,8 @@ use witan_ledger::snapshot::STATE_WINDOW;
 use witan_types::{Height, Key, Wire as _};
 
 impl LedgerStore {
-    /// Atomically and durably deletes the blocks above `height`, and restores the state after that block. The group
-    /// must have no writer meanwhile.
+    /// Atomically and durably deletes the blocks above `height`, and restores the state as it was at `height`. Nothing
+    /// else may write to the group's ledger during the call.
     ///
     /// # Errors
     /// [`StorageError::OutOfOrder`] if this would delete a sealed block or more than [`STATE_WINDOW`] blocks; otherwise
@@ -62,7 +62,8 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    /// Removes a block from the indexes, and resets the keys that it changed to their entries at `kept`.
+    /// Removes the block at height `dropped` from the indexes. Each key that the block changed gets back the entry that
+    /// it had at height `kept`.
     fn undo_block(&self, batch: &mut WriteBatch, dropped: Height, kept: Height) -> Result<(), StorageError> {
         let (store, mut changed) = (self.store, Vec::new());
         self.visit_changed_keys(dropped, |key, _| changed.push(key))?;

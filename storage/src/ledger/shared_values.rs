@@ -25,7 +25,8 @@ pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
     }
 }
 
-/// Stored in the state in place of a large entry. It points to the entry in the changes of the block that wrote it.
+/// A reference that the state stores in place of a large entry. The entry itself is stored among the changes of the
+/// block at `height`.
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct EntryReference {
     pub(super) height: Height,
@@ -45,8 +46,8 @@ impl EntryReference {
     }
 }
 
-/// A block's encoding with the shared values cut out. Each piece holds the bytes before a cut, and the key under which
-/// the block's changes store the omitted value. The last piece has no key.
+/// A block's encoding, split wherever a shared value was removed. Each piece holds the bytes that precede a removed
+/// value, and that value's key in the block's changes. No value follows the last piece, so it has no key.
 type Pieces<Bytes, K> = Vec<(Bytes, Option<K>)>;
 
 /// Encodes a block for ledger formats below 11. Release 0.1.1 can read this encoding after a downgrade.

@@ -33,7 +33,7 @@ macro_rules! causes {
         }
 
         impl CallCause {
-            /// Every cause, in the order of their tags.
+            /// All causes, in declaration order.
             pub const ALL: &[CallCause] = &[$(CallCause::$variant),*];
 
             /// The cause's name in the API.
