@@ -20,7 +20,7 @@ use witan_types::{Block, Committee, EngineKind, FaultModel, Header, Height, Vali
 
 const LEADER: ValidatorIndex = ValidatorIndex(0);
 
-/// A message, and also the leader's record.
+/// A message between members. The leader also uses this type for the records in its write-ahead log.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 enum Message {
     /// A block that the leader has on disk, and is therefore final.
@@ -90,7 +90,8 @@ impl Engine for Sequencer {
     type Message = Message;
     type Record = Message;
     type Timer = Retry;
-    // The protocol fixes the values of `EngineKind`, so an external engine borrows a kind with the same fault model.
+    // An engine outside the crate cannot add a variant to `EngineKind`, because the protocol defines that list. It
+    // therefore reuses a variant that has the same fault model.
     const KIND: EngineKind = EngineKind::Raft;
     const VERSION: u16 = 100;
     const FAULTS: FaultModel = FaultModel::Crash;

@@ -8,7 +8,8 @@ use crate::engine::{Setup, To};
 use std::time::Duration;
 use witan_types::{Committee, SignerSet, ValidatorIndex};
 
-/// The retransmission delay is capped at `members / MEMBERS_PER_SLOWDOWN` base timeouts, clamped to `1..=MAX_SLOWDOWN`.
+/// The cap on the retransmission delay is one base timeout per `MEMBERS_PER_SLOWDOWN` members. The cap is at least one
+/// base timeout, and at most `MAX_SLOWDOWN` base timeouts.
 const MEMBERS_PER_SLOWDOWN: usize = 8;
 const MAX_SLOWDOWN: usize = 8;
 /// The number of peers that are asked for a missing certificate. A few suffice: usually all have it or none does.
@@ -35,24 +36,24 @@ pub struct Fanout {
 }
 
 impl Fanout {
-    /// Starts with broadcasts only.
+    /// Creates a fanout that broadcasts every vote until `set_collectors` is called.
     pub fn new(committee: &Committee, me: ValidatorIndex) -> Fanout {
         let others = committee.validators().filter(|member| *member != me).collect();
         Fanout { me, others, collectors: SignerSet::default() }
     }
 
-    /// Sets the members that take part in collection, and returns those that are new.
+    /// Sets the peers that take part in vote collection, and returns those that were not in the previous set.
     pub fn set_collectors(&mut self, collectors: SignerSet) -> Vec<ValidatorIndex> {
         let before = std::mem::replace(&mut self.collectors, collectors);
         collectors.iter().filter(|member| !before.contains(*member)).collect()
     }
 
-    /// Whether any other member takes part in collection.
+    /// Whether votes go to collectors, which is the case if any connected peer takes part in vote collection.
     pub fn collects(&self) -> bool {
         self.collectors != SignerSet::default()
     }
 
-    /// Whether a member is connected and takes part in collection.
+    /// Whether `member` can act as a vote collector: it is connected and takes part in vote collection.
     pub fn is_collector(&self, member: ValidatorIndex) -> bool {
         self.collectors.contains(member) || (member == self.me && self.collects())
     }
@@ -86,14 +87,15 @@ impl Fanout {
         }
     }
 
-    /// Every other member that takes part in collection.
+    /// The connected peers that take part in vote collection.
     pub(crate) fn collectors(&self) -> impl Iterator<Item = To> {
         self.collectors.iter().map(To::One)
     }
 }
 
-/// The backoff of a large group's retransmissions. When all members retransmit, the load can delay the next block
-/// enough to trigger another retransmission. Progress therefore lowers the backoff by one step instead of resetting it.
+/// Exponential backoff for retransmissions in a large group. When all members retransmit, the load can delay the next
+/// block enough to trigger another retransmission. To break this cycle, a new round or a decided block lowers the
+/// backoff by only one step instead of resetting it.
 #[derive(Clone, Debug, Default)]
 pub struct Backoff {
     doublings: u32,
@@ -122,16 +124,16 @@ impl Backoff {
         (base / 2).saturating_mul(1 << self.doublings).min(base.saturating_mul(slowdown(members)))
     }
 
-    /// The retransmission delay: `max(shortest, min(delay, max_timeout / 2))`, where `delay` is [`Backoff::delay`].
-    /// Without vote collection, always `shortest`.
+    /// The time to wait before retransmitting. If the group sends its votes to collectors, this is [`Backoff::delay`]
+    /// capped at `max_timeout / 2`, but never less than `shortest`. Otherwise it is `shortest`.
     pub(crate) fn at_least(&self, setup: &Setup, fanout: &Fanout, shortest: Duration) -> Duration {
         let delay = self.delay(setup.committee.size(), setup.base_timeout).min(setup.max_timeout / 2);
         if fanout.collects() { delay.max(shortest) } else { shortest }
     }
 
-    /// Extends a view timeout while retransmissions back off, so that members have time to bypass a faulty collector by
-    /// broadcasting their votes. Otherwise a slow group would time out after every block, and view changes are its most
-    /// expensive operation.
+    /// While retransmissions are backed off, raises a view timeout to at least twice the retransmission delay. Members
+    /// then have time to bypass a faulty collector by broadcasting their votes. Otherwise a slow group would time out
+    /// after every block, and view changes are its most expensive operation.
     pub(crate) fn extend(
         &self,
         setup: &Setup,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{ValidatorIndex, sha256};
 
-/// `min(base_timeout * 1.5^times, max_timeout)`.
+/// The timeout after `times` steps of exponential backoff: `min(base_timeout * 1.5^times, max_timeout)`.
 pub(crate) fn backed_off(setup: &Setup, times: u64) -> Duration {
     let mut timeout = setup.base_timeout.min(setup.max_timeout);
     for _ in 0..times.min(64) {
@@ -15,7 +15,8 @@ pub(crate) fn backed_off(setup: &Setup, times: u64) -> Duration {
     timeout
 }
 
-/// Adds jitter of up to `thousandths` / 1000 of `timeout`, derived from the seed, the member and the view.
+/// Lengthens `timeout` by a pseudorandom fraction of at most `thousandths` / 1000. The fraction is derived from the
+/// seed, this member's index and the view.
 pub(crate) fn spread(setup: &Setup, view: u64, timeout: Duration, thousandths: u32) -> Duration {
     let (seed, me) = (setup.seed.to_le_bytes(), setup.me.0.to_le_bytes());
     let choice = sha256(&[b"witan time-out", &seed, &me, &view.to_le_bytes()]);
@@ -51,9 +52,9 @@ impl Doubts {
         }
     }
 
-    /// The timeout for `leader` in `view`, with capped backoff over `failures` consecutive failed views. A leader whose
-    /// last turn timed out gets half the base timeout, or an eighth if it has been silent since. After f + 1
-    /// consecutive failures, every leader gets the full timeout.
+    /// How long to wait for `leader` in `view`. The normal timeout grows exponentially, up to a cap, with `failures`:
+    /// the number of consecutive failed views. A leader whose last turn timed out gets only half the base timeout, or
+    /// an eighth if it has been silent since. After f + 1 consecutive failures, every leader gets the normal timeout.
     pub(crate) fn patience(
         &self,
         setup: &Setup,
@@ -73,7 +74,8 @@ impl Doubts {
     }
 }
 
-/// A cancellable timer. Hosts never cancel timers, so each start gets a serial number, and stale ones are ignored.
+/// A cancellable timer. The host cannot cancel a timer, so each start gets a new serial number, and a timeout that
+/// carries an old number is ignored.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Countdown {
     number: u64,
@@ -107,12 +109,14 @@ impl Countdown {
 /// A per-peer rate limit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RateLimit {
-    /// For each peer, the start of its current interval and the highest item number that it was served.
+    /// For each peer, the time at which its current interval began, and the highest `newest` value with which
+    /// `new_above` has allowed a reply.
     last: BTreeMap<ValidatorIndex, (Tick, u64)>,
 }
 
 impl RateLimit {
-    /// Whether `member` may be served, at a rate of once per `gap`. Returning true starts the next interval.
+    /// Whether a request from `member` may be served now. After returning true, this returns false for that member
+    /// until `gap` has passed.
     pub(crate) fn is_due(&mut self, member: ValidatorIndex, now: Tick, gap: Duration) -> bool {
         self.new_above(member, (now, gap), 0).is_some()
     }

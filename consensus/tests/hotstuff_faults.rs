@@ -18,7 +18,7 @@ fn forks_only_under(fault: PlantedFault, story: impl Fn(&mut Stage)) {
     assert!(faulty.has_forked(), "the story finds the fault");
 }
 
-/// Times `members` out of `round`, and delivers the timeouts among them.
+/// Fires the round timer of each of `members`, and delivers their timeout messages for `round` to each other.
 fn time_out_among(stage: &mut Stage, members: &[usize], round: u64) {
     members.iter().for_each(|member| stage.time_out(*member));
     stage.deliver(|letter| {
@@ -44,7 +44,8 @@ fn an_order_vote_that_forgets_its_lock_in_a_crash_forks() {
         stage.deliver(|letter| letter.is_vote(1));
         stage.deliver(|letter| letter.is_order_vote(1) && letter.to == 2);
         assert_eq!(stage.decided(2).len(), 1);
-        // The others crash. Under the mutant they forget the certificate, and continue from the block's parent.
+        // The other members restart. The mutant makes them forget the block's quorum certificate, so they build on the
+        // block's parent instead.
         stage.lose(|_| true);
         let others = [0, 1, 3];
         others.iter().for_each(|member| stage.restart(*member));

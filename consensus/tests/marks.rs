@@ -1,6 +1,6 @@
-//! A strict read polls a quorum for *marks*: the height (in HotStuff, the round) that each member tells the reader to
-//! wait for. These tests cover `marks::required` and `marks::reached`, and show how a read stalls when a mark is above
-//! every decided block. `models/polls.rs` and `laws.rs` check that reads are never stale.
+//! For a linearizable read, the reader asks a quorum of members which height (in HotStuff, which round) it must wait
+//! for. Each answer is called a *mark*. These tests cover `marks::required` and `marks::reached`, and show how a read
+//! stalls when a mark is above every decided block. `models/polls.rs` and `laws.rs` check that reads are never stale.
 
 use crate::common::stage::{Drafts, Stage, Staged};
 use crate::common::{BASE_TIMEOUT, MAX_TIMEOUT, base};

@@ -79,8 +79,8 @@ impl Group {
         }
     }
 
-    /// Runs a new group until it has detected that `SLOW` is slow and that member's next turn as leader begins. Resets
-    /// the leadership times in `led`.
+    /// Creates a group and runs it long enough to detect that member `SLOW` is a slow leader. Returns the group at the
+    /// start of that member's next turn, with the times in `led` reset to zero.
     fn with_slow_leader() -> Group {
         let mut group = Group::new();
         group.run(4, just_in_time);

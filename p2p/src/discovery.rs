@@ -24,7 +24,8 @@ use witan_types::{ChainId, NodeId};
 
 /// The interval between rounds of lookups for validators that are not connected.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
-/// The maximum number of concurrent queries, which keeps their streams within a connection's limit.
+/// The maximum number of concurrent Kademlia queries. Queries open streams, and a connection allows only a limited
+/// number of streams.
 const MAX_LOOKUPS: usize = 8;
 /// The interval at which a validator signs its address again, as a heartbeat for nodes that cannot reach it.
 const RENEWAL_MS: u64 = 5_000;
@@ -32,10 +33,11 @@ const RENEWAL_MS: u64 = 5_000;
 const FRESH_MS: u64 = 3 * RENEWAL_MS;
 /// The assumed bound on the difference between two validators' clocks.
 const CLOCK_SKEW_MS: u64 = 1_000;
-/// The minimum interval between a validator's Kademlia puts. Faster puts are dropped without a signature check.
+/// The minimum interval between two Kademlia put requests from one validator. A request that arrives sooner is dropped
+/// before its signature is checked.
 const PUT_INTERVAL: Duration = Duration::from_millis(100);
-/// The minimum interval between processing two Kademlia messages from a non-validator. The rate allows for
-/// [`MAX_LOOKUPS`] in each direction per [`LOOKUP_INTERVAL`].
+/// The minimum interval between processing two Kademlia messages from a non-validator. It is short enough for this node
+/// and the peer to each run [`MAX_LOOKUPS`] lookups per [`LOOKUP_INTERVAL`].
 pub(crate) const MESSAGE_INTERVAL: Duration = Duration::from_millis(40);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -149,7 +151,8 @@ impl Discovery {
         observed: &Multiaddr,
     ) {
         let seen = socket_of(observed).map(|socket| socket.ip().to_canonical());
-        // Prefer the new observation if all neighbours were lost, since this machine's address may have changed.
+        // If this node had lost all its neighbours, its IP address may have changed. In that case, prefer the address
+        // that this peer sees to the stored one.
         let known = self.observed.filter(|_| !self.neighbours.is_empty());
         self.observed = choose_observed(self.listen, known, seen).or(self.observed);
         if self.neighbours.insert(peer) {

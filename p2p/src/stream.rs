@@ -14,21 +14,23 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use witan_types::NodeId;
 
-/// Frames are coalesced into writes of about this many bytes, since flushing each frame costs ten times as much. The
-/// limit bounds the data that a newly queued vote waits behind.
+/// Frames are coalesced into writes of about this many bytes, since flushing each frame costs ten times as much. Larger
+/// writes would delay votes, because a newly queued vote must wait for the current write to finish.
 const WRITE_BYTES: usize = 64 << 10;
 /// A frame of at least this many bytes is written directly instead of being copied into the write buffer.
 const DIRECT_BYTES: usize = 16 << 10;
 /// The buffer of a link's reader, in bytes.
 const READ_BYTES: usize = 64 << 10;
 
-/// Limit on the bytes from one link that the node has yet to process; a larger frame is admitted alone. This is
-/// backpressure: a peer whose messages are slow to verify delays only itself.
+/// The maximum number of bytes from one link that may wait for the node to process them. A frame above this limit is
+/// admitted once no other frame is waiting. Each link has its own limit, so a peer whose messages are slow to verify
+/// delays only itself.
 const MAX_UNPROCESSED_BYTES: usize = 256 << 10;
 /// The minimum that a frame counts towards [`MAX_UNPROCESSED_BYTES`], however short the frame is.
 const MIN_PERMIT_BYTES: usize = 1 << 10;
 
-/// A backpressure permit. Until it is dropped, its frame counts towards the link's limit on unprocessed bytes.
+/// A backpressure permit for one received frame. Until the permit is dropped, the frame counts towards the link's limit
+/// on unprocessed bytes.
 #[derive(Debug, Default)]
 pub struct LinkRoom(Option<(OwnedSemaphorePermit, Instant)>);
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 /// The highest suspicion level. A disconnected peer is reported with this level.
 pub const MAX_SUSPICION: u32 = 99;
-/// The number of intervals from which the distribution is estimated.
+/// The number of recent intervals between heartbeats that the detector uses to estimate their mean and variance.
 const WINDOW: usize = 100;
 /// The floor of the standard deviation, in seconds. On a steady link, one late heartbeat would otherwise mean failure.
 const MIN_DEVIATION: f64 = 0.25;
@@ -52,7 +52,8 @@ impl Detector {
 mod tests {
     use super::*;
 
-    /// The level after heartbeats at these repeating intervals and then a silence, all in milliseconds.
+    /// Feeds a detector heartbeats at the repeating `intervals`, and returns its suspicion level once `silence` has
+    /// passed since the last heartbeat. All times are in milliseconds.
     fn level(intervals: &[u64], silence: u64) -> u32 {
         let mut now = Instant::now();
         let mut detector = Detector::new(Duration::from_secs(1), now);
@@ -66,7 +67,7 @@ mod tests {
 
     #[test]
     fn suspicion_follows_the_tail_of_the_normal_distribution() {
-        // At 0, 2 and 3 standard deviations the tail is 0.5, 0.023 and 0.0013.
+        // The probability of exceeding the mean by 0, 2 and 3 standard deviations is 0.5, 0.023 and 0.0013.
         assert_eq!([0, 1000, 1500, 1750].map(|silence| level(&[1000], silence)), [0, 0, 1, 2]);
         assert!(level(&[1000], 2500) >= 8);
         assert_eq!(level(&[1000], 3_600_000), MAX_SUSPICION);

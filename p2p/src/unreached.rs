@@ -11,12 +11,12 @@ use witan_types::NodeId;
 pub struct Unreached {
     /// The address that was dialed.
     pub address: PeerAddress,
-    /// Whether the peer seems to be running despite a failed dial: others relay an address record that it signed within
-    /// the last few seconds.
+    /// Whether the peer seems to be running although the dial failed. This is true if other nodes have relayed an
+    /// address record that the peer signed within the last few seconds.
     pub is_running: bool,
 }
 
-/// At most one entry for each target of the dialer.
+/// The peers that this node is dialing but has not reached, with one entry per peer.
 #[derive(Default, Debug)]
 pub(crate) struct UnreachedTable(Mutex<BTreeMap<NodeId, Unreached>>);
 

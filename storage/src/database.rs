@@ -68,7 +68,8 @@ impl LedgerDb {
         Ok(LedgerDb { instance: Arc::new(instance), trees, on_failure })
     }
 
-    /// Checks a migrated instance, and deletes the data of each group whose snapshot install was interrupted.
+    /// Finishes opening a database after its format has been migrated. Checks that no recent block is missing, and
+    /// deletes the data of each group whose snapshot install was interrupted.
     pub(crate) fn recover(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
         let db = LedgerDb::checked(instance, options)?;
         for group in ledger::installing(&db.instance)? {

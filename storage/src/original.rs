@@ -14,8 +14,9 @@ use std::time::UNIX_EPOCH;
 /// file is missing or empty, the folder is assumed not to be a copy.
 const FILE: &str = "ORIGINAL";
 
-/// Fails if `folder` is a copy, and otherwise writes a new timestamp file for the next start to check. Accepts any
-/// folder if the file system lacks creation times.
+/// Checks that `folder` is not a copy, by comparing its timestamp file's contents with that file's creation time. Then
+/// writes a new timestamp file for the next start to check. If the file system does not record creation times, every
+/// folder passes.
 ///
 /// # Errors
 /// [`StorageError::Copied`], or if the disk fails.

@@ -1,4 +1,4 @@
-//! A large file that gets its name only when it is complete and durable.
+//! Writes a large file under a temporary name, and renames it only when it is complete and durable.
 
 use crate::error::StorageError;
 use crate::files::{partial, rename_durably};
@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 /// A file that is written as `NAME.partial`, and deleted unless it is committed.
 ///
-/// The fixed name lets a retry replace the leftover of a crash, and a lock keeps two writers from sharing the file.
+/// The temporary name is always the same, so a retry replaces any file that a crash left behind. A lock keeps two
+/// writers from sharing the file.
 #[derive(Debug)]
 pub struct PendingFile {
     file: File,
@@ -17,7 +18,8 @@ pub struct PendingFile {
 }
 
 impl PendingFile {
-    /// Starts a file with the permissions `mode`, less the umask.
+    /// Creates the temporary file that `commit` will rename to `path`. Its permissions are `mode`, restricted by the
+    /// umask.
     ///
     /// # Errors
     /// If an I/O operation fails, or another process is writing the same file.

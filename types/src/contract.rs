@@ -22,7 +22,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 pub const ABI_VERSION: u32 = 1;
 /// The maximum number of deploys, upgrades and calls in a transaction.
 pub const MAX_CONTRACT_OPS: usize = 8;
-/// The maximum size of a module.
+/// The maximum size of a contract's code, in bytes.
 pub const MAX_CODE_BYTES: usize = 120 * 1024;
 /// The maximum size of an op's input.
 pub const MAX_INPUT_BYTES: usize = 64 * 1024;
@@ -40,7 +40,8 @@ pub fn address(creator: &Account, salt: u64) -> Account {
     Account(PublicKey(sha256(&[b"witan contract", &creator.0.0, &salt.to_le_bytes()]).0))
 }
 
-/// Whether a call may name this method: up to 64 ASCII letters, digits and underscores, the first not an underscore.
+/// Whether `name` is a valid method name for a contract call. It must consist of 1 to 64 ASCII letters, digits and
+/// underscores, and must not start with an underscore.
 pub fn is_method_name(name: &str) -> bool {
     (1..=MAX_METHOD_BYTES).contains(&name.len())
         && !name.starts_with('_')
@@ -55,13 +56,13 @@ pub(crate) fn read_method<R: Read>(reader: &mut R) -> Result<String, Error> {
 /// The value of a contract's [`descriptor_key`]. Only a deploy or an upgrade writes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Descriptor {
-    /// The [`ABI_VERSION`] of its code.
+    /// The [`ABI_VERSION`] of the contract's code.
     pub abi: u32,
-    /// The SHA-256 of its module.
+    /// The SHA-256 hash of the contract's code.
     pub code_hash: Hash,
-    /// The size of its module.
+    /// The size of the contract's code, in bytes.
     pub code_bytes: u32,
-    /// The account that may upgrade it. Without one, its code is final.
+    /// The account that may upgrade the contract. If this is `None`, the code can never change.
     pub admin: Option<Account>,
 }
 
@@ -69,7 +70,8 @@ impl Wire for Descriptor {
     const MAX_BYTES: usize = 4 + 32 + 4 + 33;
 }
 
-/// The result of a deploy, an upgrade or a call. It appears in the receipt as a read of the contract's [`result_key`].
+/// The result of a contract deploy, upgrade or call. The transaction's receipt lists it among the values read, under
+/// the contract's [`result_key`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct CallResult {
     /// The least fuel with which the op succeeds.
@@ -122,7 +124,7 @@ impl Transaction {
     }
 }
 
-/// Checks the limits on all contract ops of a transaction, and returns their number.
+/// Checks that a transaction stays within `MAX_CONTRACT_OPS` and `MAX_FUEL`. Returns the number of its contract ops.
 pub(crate) fn check_totals(ops: &[Op]) -> Result<usize, TransactionError> {
     let add = |(count, sum): (usize, u64), fuel| (count + 1, sum.saturating_add(fuel));
     match ops.iter().filter_map(Op::fuel).fold((0, 0), add) {

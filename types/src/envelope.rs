@@ -10,7 +10,8 @@ use std::io::{Read, Result as IoResult};
 
 /// The maximum number of messages that one block may send to one group.
 pub const MAX_ENVELOPE_MESSAGES: usize = 4096;
-/// The maximum size of a message. A prepare carries a whole transaction, and a vote carries the values read.
+/// The maximum size of a message between groups, in bytes. Two-phase commit needs large messages: its prepare carries a
+/// whole transaction, and its vote carries the values that the transaction read.
 pub const MAX_MESSAGE_BYTES: usize = 320 * 1024;
 /// The maximum size of the contents of an envelope, in bytes.
 pub const MAX_CONTENTS_BYTES: usize = 640 * 1024;

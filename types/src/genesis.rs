@@ -102,7 +102,8 @@ impl EngineKind {
         self.faults() == FaultModel::Failover
     }
 
-    /// The root group's engine if this engine is requested for all groups: Paxos replaces primary-backup.
+    /// The engine that the root group runs when `self` is requested for all groups. This is `self`, except that the
+    /// root group cannot run primary-backup and runs Paxos instead.
     pub fn for_root(self) -> EngineKind {
         if self.has_views() { EngineKind::Paxos } else { self }
     }
@@ -234,7 +235,7 @@ pub enum GenesisError {
     /// A validator has a small-order key, such as all zeros, whose signatures anyone can forge.
     #[error("validator {0} has a small-order key, whose signatures anyone can forge: generate a new key")]
     NobodysKey(String),
-    /// A key or node id that two validators share.
+    /// Two validators have the same key or node id.
     #[error("validators {0} and {1} share a key or a node id")]
     SharedKey(String, String),
     /// The follower list is too long, repeats a node, includes a validator, or is given for an open network.
@@ -271,7 +272,7 @@ pub enum GenesisError {
         "group {0} runs {1}, which does not tolerate Byzantine members: set \"permissioned\": true in genesis"
     )]
     NeedsPermission(GroupId, EngineKind),
-    /// A root group whose engine needs a view service.
+    /// The root group is given an engine that depends on the root group to assign its views.
     #[error("the root group cannot run {0}, because it is that engine's view service: use paxos")]
     RootEngine(EngineKind),
 }
@@ -292,7 +293,7 @@ impl Genesis {
         self.groups.iter().map(|group| group.engine.protocol()).fold(FIRST_PROTOCOL, u32::max)
     }
 
-    /// The groups that hold users' keys: all but the root group.
+    /// The groups that store user data, which are all groups except the root group.
     pub fn user_groups(&self) -> impl Iterator<Item = GroupId> {
         self.groups.iter().map(|group| group.id).filter(|id| *id != GroupId::ROOT)
     }

@@ -1,7 +1,7 @@
-//! The Merkle root of a list of hashes, with inclusion proofs: receipts, batches and outbox entries of a block.
+//! Merkle roots and inclusion proofs for lists of hashes. They are used for a block's receipts, batches and outbox.
 //!
-//! Leaves and inner nodes are hashed with different tags, and the root commits to the length, so different lists have
-//! different roots (RFC 6962 section 2.1, plus the length).
+//! Leaves and inner nodes are hashed with different tags, as in RFC 6962 section 2.1. In addition, the root commits to
+//! the list's length. Different lists therefore have different roots.
 
 use crate::codec::Wire;
 use crate::hash::{Hash, sha256, sha256_each, sha256_pair, sha256_pairs};

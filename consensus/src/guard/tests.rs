@@ -64,7 +64,7 @@ fn commit(view: u64, height: u64, block: u8) -> Unsigned {
     Pb::Commit.signing_bytes(&FIRST, &(view, Point { height, id: id(block) })).into()
 }
 
-/// `prepared` lists heights with their views.
+/// An unsigned PBFT view-change message. `prepared` holds the `(height, view)` of each prepared block.
 fn view_change(view: u64, decided: u64, prepared: &[(u64, u64)]) -> Unsigned {
     let claim =
         |(height, view): &(u64, u64)| Prepared { block: Point { height: *height, id: id(1) }, view: *view };
@@ -214,8 +214,8 @@ fn each_key_and_group_has_its_own_signing_history() {
 fn the_state_stays_within_its_bound() {
     let statements: Vec<_> =
         (1..200).flat_map(|n| [seal(n, 1), prepare(0, n, 1), commit(0, n, 1), vote(n, 1, 0)]).collect();
-    // `ask` restarts the guard before every request. The restart would fail to decode a state that had outgrown its
-    // size limit.
+    // `ask` restarts the guard before every request, and a restart cannot decode an oversized state. If all requests
+    // succeed, the state has therefore stayed within its size limit.
     assert_eq!(ask(&statements, None), vec![Ok(()); statements.len()]);
 }
 

@@ -34,7 +34,8 @@ impl Weather {
         Weather { lost_once_in: 8, twice_once_in: 10, delay_ms: 600, crash_once_in: 400, disk_ms: 60 };
 }
 
-/// A scheduled event. An event with a `life` is ignored if its node has crashed since it was scheduled.
+/// A scheduled event. A `life` field holds the node's crash count at the time of scheduling. The event is ignored if
+/// the node has crashed since.
 enum Event<E: Engine> {
     Arrives { from: usize, to: usize, bytes: Vec<u8> },
     Fires { node: usize, life: u32, timer: E::Timer, set: u64 },
@@ -193,7 +194,7 @@ impl<E: Engine> Cluster<E> {
         host.waiting.clear();
         host.timers.clear();
         host.turn = None;
-        // Only every second crash is visible to peers as a closed connection.
+        // In half of the crashes, the peers see the connection close. In the other half, they are not notified.
         if host.life.is_multiple_of(2) {
             let me = host.setup.me;
             (0..self.nodes.len()).for_each(|peer| self.deliver(peer, Input::Disconnected(me)));
@@ -210,7 +211,7 @@ impl<E: Engine> Cluster<E> {
         self.cut_line = Some((from, to));
     }
 
-    /// The lowest height that a running member of the view has decided.
+    /// The decided height of the member that is furthest behind, among the running members of the current view.
     pub fn lowest(&self) -> Height {
         let members = self.nodes.iter().filter(|node| self.view.members.contains(node.setup.me));
         let running = members.filter_map(|node| node.engine.as_ref());

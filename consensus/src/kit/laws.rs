@@ -16,7 +16,8 @@ type Open<E> = dyn Fn(Setup, Vec<(Seq, <E as Engine>::Record)>) -> (E, Outputs<E
 pub struct Subject<E: Engine> {
     /// Opens a member's engine. A test may substitute a mutant.
     pub open: Rc<Open<E>>,
-    /// Extracts a message's commitments. The default finds none.
+    /// Extracts the statements in a message that its sender must never contradict, such as its vote in a term. The
+    /// default extracts nothing.
     pub commitments: Commitments<E>,
     /// The signature scheme. The default is a cheap mock.
     pub scheme: Scheme,
@@ -48,7 +49,7 @@ impl<E: Engine> std::fmt::Debug for Subject<E> {
 }
 
 impl<E: Engine> Subject<E> {
-    /// Checks every law that applies to a group of this size.
+    /// Runs every safety and liveness check that applies to a group of `size` members.
     pub fn obeys_the_laws(&self, size: usize, seed: u64) {
         self.survives_faults(size, seed, 4_000);
         self.falls_silent_without_work(size, seed);

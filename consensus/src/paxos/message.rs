@@ -10,7 +10,7 @@ use std::sync::Arc;
 use witan_types::codec::bounded;
 use witan_types::{Block, Height, ValidatorIndex, Wire};
 
-/// The highest valid round. The limit keeps later increments from overflowing.
+/// The highest round number that a ballot may have. The limit keeps later increments from overflowing.
 const MAX_ROUND: u64 = 1 << 62;
 
 /// A message between members.
@@ -19,9 +19,10 @@ pub enum Message {
     /// A pre-vote: asks whether the receiver also lacks a leader. Carries the height of the sender's last chosen block.
     /// Neither side promises anything.
     Replication(replication::Message<Ballot>),
-    /// A pre-vote: asks whether the receiver also lacks a leader. It has the sender's chosen height, and binds nobody.
+    /// A pre-vote: asks whether the receiver also lacks a leader. Carries the height of the sender's last chosen block.
+    /// Neither side promises anything.
     Probe(Height),
-    /// The positive answer to a probe, with the highest ballot that the sender knows.
+    /// Grants the pre-vote that a `Probe` asked for. Carries the highest ballot that the sender knows.
     Support(Ballot),
     /// Phase 1a: asks for a promise, and for the blocks accepted above this height.
     Prepare(Ballot, Height),

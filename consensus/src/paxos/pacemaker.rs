@@ -19,7 +19,7 @@ const SHORT_WAIT: u32 = 10;
 /// The engine's timers. Each has a serial number, by which stale timeouts are ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Starts probing, unless a leader was heard meanwhile.
+    /// The election timeout. It starts a pre-vote, unless this member has heard from a leader in the meantime.
     Election(u64),
     /// Sends the leader's heartbeats, or repeats a candidate's requests.
     Heartbeat(u64),
@@ -41,7 +41,7 @@ pub(super) struct Pacemaker {
     is_leaderless: bool,
     /// The number of consecutive runs of phase one that timed out.
     pub(super) failures: u32,
-    /// At the leader: the heartbeats since each follower last answered.
+    /// For each follower, the number of heartbeats sent since its last reply. Only the leader uses this.
     missed: BTreeMap<ValidatorIndex, u32>,
 }
 

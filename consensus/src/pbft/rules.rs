@@ -64,9 +64,10 @@ pub struct Report {
     pub prepared: Vec<Prepared>,
 }
 
-/// Whether a member may prepare a block in `view`. The block must extend `accepted_below`, and the member must not have
-/// prepared a different block at this height in this view (section 4.2, "has not accepted a pre-prepare message for
-/// view v and sequence number n containing a different digest"). `before` is its last prepare at this height.
+/// Whether a member may prepare a block in `view`. The block must extend `accepted_below`, the block that the member
+/// accepted at the previous height. Also, the member must not have prepared a different block at this height in this
+/// view (section 4.2, "has not accepted a pre-prepare message for view v and sequence number n containing a different
+/// digest"). `before` is the view and block of the member's last prepare at this height.
 pub fn may_prepare(view: View, link: &Link, accepted_below: Point, before: Option<(View, BlockId)>) -> bool {
     let is_first = before.is_none_or(|(last, id)| last < view || (last == view && id == link.id));
     is_first && link.extends(accepted_below)
@@ -109,11 +110,14 @@ pub fn start(reports: &[Report]) -> Option<Point> {
     reports.iter().map(|report| report.decided).max()
 }
 
-/// Returns a new view's starting block and the blocks that the view must re-propose, in ascending order. At each
-/// height, the choice is the block prepared in the highest view among those that extend the previous choice. The list
-/// ends at the first height with no such block (section 4.4, "min-s" and "max-s", adapted to a chain). Using only the
-/// certificate with the highest view and height would be unsafe: a later view that re-prepared only a lower height
-/// would hide a decided block above that height.
+/// Returns a new view's starting block and the blocks that the view must re-propose, in ascending order (section 4.4,
+/// "min-s" and "max-s", adapted to a chain).
+///
+/// At each height, the candidates are the prepared blocks that extend the block chosen at the previous height. The
+/// candidate from the highest view wins. The list ends at the first height without a candidate.
+///
+/// Using only the certificate with the highest view and height would be unsafe. A later view may have prepared only a
+/// lower height again, and its certificate would then hide a decided block above that height.
 pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     let start = start(reports)?;
     let mut by_height: BTreeMap<Height, Vec<Prepared>> = BTreeMap::new();
@@ -130,9 +134,9 @@ pub fn choose(reports: &[Report]) -> Option<(Point, Vec<Link>)> {
     Some((start, chosen))
 }
 
-/// Whether a member's view-change `report` for view `next` hides the member's commit vote for `committed`, cast in the
-/// earlier `view`. An honest report shows that the vote's height is decided, or else lists a block that was prepared at
-/// that height in `view` or later.
+/// Whether a member's view-change `report` hides one of its commit votes. The member voted for `committed` in `view`,
+/// and sent the report for the later view `next`. An honest report either shows that the vote's height is decided, or
+/// lists a block that was prepared at that height in `view` or later.
 pub fn hides(report: &Report, next: View, view: View, committed: Point) -> bool {
     let reported = |prepared: &Prepared| prepared.link.height == committed.height && prepared.view >= view;
     view < next && report.decided.height < committed.height && !report.prepared.iter().any(reported)

@@ -19,7 +19,8 @@ impl Pbft {
         target.chain(chosen).map(|(block, holders)| Goal { block, holders, builder: None }).collect()
     }
 
-    /// Takes missing final or re-proposed blocks from the buffered proposals, which saves fetching them.
+    /// Looks in the buffered proposals for the final or re-proposed blocks that this member lacks. A block found there
+    /// need not be fetched from a peer.
     pub(super) fn adopt_buffered_blocks(&mut self) {
         for goal in self.goals() {
             while let Some(missing) = self.fetching.missing_below(&self.tree, goal.block) {
@@ -89,7 +90,8 @@ impl Pbft {
         }
     }
 
-    /// Sends a [`Hello`], which peers that are ahead answer with certificates. Rate-limited unless it is a broadcast.
+    /// Sends a [`Hello`]. A peer that is ahead replies with the certificates that this member lacks. Requests to a
+    /// single peer are rate-limited, but broadcasts are not.
     pub(super) fn request_catch_up(&mut self, to: To) {
         if let To::One(member) = to {
             let (now, gap) = (self.now, self.setup.base_timeout / 2);

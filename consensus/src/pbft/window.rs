@@ -15,7 +15,8 @@ use crate::engine::{Outputs, Seq, Setup};
 use crate::planted::Planted;
 use witan_types::Height;
 
-/// The number of heights in the window, which also limits the number of entries in this member's reports.
+/// The number of heights above the last durable checkpoint at which this member may vote. It is also the maximum number
+/// of prepared certificates in this member's view-change messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Window(usize);
 
@@ -92,8 +93,8 @@ impl Pbft {
         self.rules.keeps_window() && above.any(|(_, slot)| slot.commit.is_some())
     }
 
-    /// If the pending view-change message omits a commit vote, replaces it with a request for the next view. Does
-    /// nothing until all the required prepared certificates fit in one message.
+    /// A pending view-change message that omits one of this member's commit votes must not be sent. This replaces such
+    /// a message with a complete one for the next view, but only once all the required prepared certificates fit.
     pub(super) fn replace_truncated_report(&mut self) {
         if self.is_report_truncated() && self.report().is_some() {
             self.start_view_change(self.promises.view.saturating_add(1));

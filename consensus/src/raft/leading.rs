@@ -208,9 +208,9 @@ impl Raft {
                 }
             }
             AppendResult::Conflict(hint) => {
-                // Ignore rejections of earlier appends. The current probe asks whether the logs match at `next - 1`. A
-                // rejection of this probe would name either a lower height, or the same height with a different term
-                // than the leader's entry. Any other hint is therefore stale.
+                // Ignore rejections of earlier appends. The current probe asks whether the logs match at `next - 1`. If
+                // the follower rejected this probe, `hint` would have either a lower height, or the same height and a
+                // different term than the leader's entry. Any other `hint` answers an earlier append.
                 let asked = progress.next.saturating_sub(1);
                 let is_own = self.log.at(asked).is_some_and(|own| own.end() == hint);
                 if hint.height > asked || is_own {
@@ -219,9 +219,9 @@ impl Raft {
                 let agreed = self.log.last_up_to(hint).saturating_add(1);
                 let next =
                     agreed.min(progress.next.saturating_sub(1)).max(progress.matched.saturating_add(1));
-                // Send the next probe at once only if `next` decreases, or probes and rejections could alternate
-                // forever. A late reply, or a follower that has lost acknowledged entries, may leave `next` unchanged.
-                // The next heartbeat then probes again.
+                // Send the next probe at once only if `next` decreases. Otherwise the same probe could be sent and
+                // rejected in an endless loop. `next` may stay unchanged if the reply is late, or if the follower has
+                // lost entries that it acknowledged. The next heartbeat then probes again.
                 let goes_down = next < progress.next && !progress.needs_truncated;
                 progress.is_replicating = false;
                 progress.unanswered.clear();

@@ -42,14 +42,15 @@ pub enum Message<B> {
     /// Acknowledges the leader's chain up to this block (phase 2b). The sender has either durably accepted those blocks
     /// under this ballot, or learned that they are chosen.
     Accepted(B, Point),
-    /// Like `Accepted`, but also asks the leader to retransmit the blocks after this one. The sender has received an
-    /// `Accept` whose preceding blocks it is missing.
+    /// Like `Accepted`, but also asks the leader to retransmit the blocks after this one. An acceptor sends it when it
+    /// receives an `Accept` and lacks some of the preceding blocks.
     Missing(B, Point),
-    /// The ballot's chain is chosen up to this height.
+    /// The blocks that the leader of this ballot proposed are chosen up to the given height.
     Chosen(B, Height),
     /// The sender has promised this higher ballot.
     Preempted(B),
-    /// The sender's log starts above this height, so the receiver must catch up from its peers' ledgers.
+    /// The sender has discarded its log up to the given height, so the receiver must fetch the missing blocks from its
+    /// peers' ledgers.
     Gone(Height),
 }
 
@@ -112,7 +113,7 @@ impl<B> Message<B> {
     }
 }
 
-/// Checks that blocks of this instance extend `parent`.
+/// Checks that `blocks` belong to the consensus instance `instance`, and form a chain that extends `parent`.
 pub(crate) fn check_chain<'a>(
     instance: &Instance,
     mut parent: Point,

@@ -75,14 +75,14 @@ pub(crate) struct Replication<E: Engine, B> {
     pub(crate) setup: Setup,
     pub(crate) acceptor: Acceptor<B>,
     pub(crate) out: Outputs<E>,
-    /// Whether the host has work.
+    /// Whether the host has pending work that needs a new block.
     pub(crate) pending: bool,
     inbox: Inbox,
     leader: Option<Leader>,
     /// The sender and ballot of the last `Accept` that was not refused.
     following: Option<(ValidatorIndex, B)>,
     is_answer_due: bool,
-    /// The highest height that was output as decided, or was durable in the ledger at startup.
+    /// The height of the last decided block that the host already has. Only later blocks are output as decided.
     emitted: Height,
     wanted: Option<Turn>,
     planted: Planted<PlantedFault>,
@@ -191,8 +191,8 @@ where
         if self.inbox.extend(self.acceptor.agreed(), blocks) < parent.height {
             self.send(from, Message::Missing(ballot, self.acceptor.agreed()));
         } else if is_heartbeat || self.inbox.is_empty() {
-            // Reply in this step. In the remaining case, blocks are queued for validation, and the reply is sent once
-            // they are accepted.
+            // This message left no blocks waiting for validation, so reply in this step. When blocks do wait, the reply
+            // is sent once they are accepted.
             self.is_answer_due = true;
         }
         self.following = Some((from, ballot));
@@ -223,7 +223,8 @@ where
     }
 
     /// Handles a block that has become stable: durable in the ledger, with a quorum-signed execution result. Returns
-    /// whether the log contained the block. If not, the others chose it without this member, which stops leading.
+    /// whether the log contained the block. If it did not, the group chose the block without this member, so this
+    /// member stops leading.
     pub(crate) fn on_stable(&mut self, header: &Header) -> bool {
         let is_held = self.acceptor.on_stable(header);
         if !is_held {
@@ -276,7 +277,8 @@ where
         Outputs { persist: self.acceptor.take_records(), ..std::mem::take(&mut self.out) }
     }
 
-    /// Accepts the received blocks that are valid or chosen, and answers their sender.
+    /// Accepts the received blocks that have passed validation or are already chosen, and acknowledges them to the
+    /// leader.
     fn accept_waiting(&mut self) {
         let (ready, unchecked) = self.inbox.take(self.acceptor.agreed(), |point| self.acceptor.holds(point));
         self.out.validate.extend(unchecked);

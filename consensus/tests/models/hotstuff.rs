@@ -46,7 +46,7 @@ type Id = Option<(usize, usize)>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 struct Member {
-    /// `last_voted_round`, `one_chain_round`, `highest_timeout_round`.
+    /// The member's durable safety state: `[last_voted_round, one_chain_round, highest_timeout_round]`.
     promises: [u8; 3],
     /// The blocks that the member voted for, by round. A mutant may vote for both blocks of a round.
     voted: [[bool; MAX_BLOCKS]; MAX_ROUNDS],
@@ -78,7 +78,8 @@ struct State {
     members: [Member; HONEST],
     /// Each block that some honest member voted for, with its parent.
     parents: [[Option<Id>; MAX_BLOCKS]; MAX_ROUNDS],
-    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
+    /// Whether any step so far has decreased a member's floor: the lower bound on the rounds that the member may tell
+    /// readers to wait for. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -265,8 +266,9 @@ impl Polled for Jolteon {
             let rounds = state.blocks().filter_map(|id @ (round, block)| match mistake {
                 Mistake::OrderVoteKeepsMark => it.voted[round - 1][block].then(|| round_of(state.parent(id))),
                 Mistake::VoteKeepsMark => it.ordered[round - 1][block].then_some(round as u64),
-                // The mutant answers with the round of the member's newest decided block. Assume that the member has
-                // received no quorum of order votes, so it has decided only final blocks below its locked round.
+                // This mutant answers readers with the round of the member's newest decided block. Assume that the
+                // member has received no quorum of order votes. It has then decided only those final blocks that are
+                // below its locked round.
                 _ => Some(round as u64).filter(|round| *round < it.lock() && self.is_final(state, id)),
             });
             rounds.max().unwrap_or(0)
@@ -408,7 +410,7 @@ fn setting(rounds: usize, blocks: usize, broken: Option<Broken>) -> Jolteon {
     Jolteon { rounds, blocks, broken, mistake: None }
 }
 
-/// Asserts that the mutant forks within four rounds, the fewest that expose every mutant.
+/// Asserts that the mutant forks the chain within four rounds. With fewer rounds, some mutants would go undetected.
 fn forks_if(broken: Broken, blocks: usize) {
     forks(&format!("HotStuff, {broken:?}"), setting(4, blocks, Some(broken)), representative);
 }

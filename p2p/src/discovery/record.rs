@@ -56,8 +56,8 @@ impl SignedAddress {
             .is_some_and(|(key, (signature, body))| key.verify(&signing_bytes(chain, body), signature))
     }
 
-    /// Rejects unspecified, multicast and link-local IPs, and loopback unless the record came from this machine. Such
-    /// addresses would not lead this node to the record's author.
+    /// Whether dialing the address could reach the record's author. Unspecified, multicast and link-local IP addresses
+    /// cannot. A loopback address can only if the record came from this machine.
     pub(super) fn is_dialable(&self, is_from_this_machine: bool) -> bool {
         match self.address.socket().map(|socket| socket.ip().to_canonical()) {
             None => true,

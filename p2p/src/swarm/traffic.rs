@@ -30,7 +30,7 @@ impl Driver {
         match self.swarm.behaviour_mut().gossip.publish(name, bytes) {
             Ok(_) => self.shared.tally.gossip_out.one(),
             Err(PublishError::Duplicate | PublishError::NoPeersSubscribedToTopic) => {}
-            // Counted per peer by the next `SlowPeer` event.
+            // Do not count this drop here: the next `SlowPeer` event reports it for each affected peer.
             Err(PublishError::AllQueuesFull(_)) => {}
             Err(_) => self.shared.tally.gossip_dropped.one(),
         }
@@ -43,9 +43,9 @@ impl Driver {
         }
     }
 
-    /// Subscribes to the `own_headers` topics only while a peer without a validator link is connected, as that peer may
-    /// depend on this node to forward sealed headers. Validators need no forwarding, because they are all connected
-    /// directly to the publisher.
+    /// Subscribes to the sealed headers of this node's own groups while a non-validator is connected, and unsubscribes
+    /// otherwise. A non-validator may depend on this node to forward the headers. Validators do not, because they are
+    /// all connected directly to the publisher.
     pub(super) fn update_header_subscriptions(&mut self) {
         let needed = self.peers.values().any(|peer| !self.members.partners.contains(&peer.id));
         if std::mem::replace(&mut self.forwards_headers, needed) == needed {
@@ -110,8 +110,8 @@ impl Driver {
         }
     }
 
-    /// Charges a message to a peer's rate limit, and returns `false` if the message must be dropped. Only
-    /// non-validators are also penalized, because a validator may be relaying a flood from others.
+    /// Charges a message to a peer's rate limit, and returns `false` if the message must be dropped. A non-validator
+    /// that exceeds the limit is also penalized. A validator is not, because it may be relaying a flood from others.
     fn try_charge(&mut self, from: NodeId, bytes: usize) -> bool {
         let Some(peer) = self.peers.get_mut(&from) else { return false };
         let enough = peer.allowance.take(bytes.saturating_add(MESSAGE_COST), Instant::now());
@@ -253,7 +253,8 @@ impl Driver {
         });
     }
 
-    /// Warns once of an oversized or malformed identify message. Inbound non-validators cause no log line.
+    /// Records that a peer's identify message is oversized or malformed. Logs one warning if the peer is a validator or
+    /// this node dialed it.
     fn note_unreadable(&mut self, id: &PeerId, error: &io::Error) {
         let Some(node) = node_of(id).filter(|_| error.kind() == io::ErrorKind::InvalidData) else { return };
         let Some(peer) = self.peers.get_mut(&node).filter(|peer| !peer.is_unreadable) else { return };
@@ -307,8 +308,8 @@ impl Driver {
                     });
                 }
             }
-            // libp2p does not report the first failure, and the retry may fail to open a stream at all. A silent peer
-            // therefore usually shows up as `Other`, not as `Timeout`.
+            // libp2p retries the first failed ping without reporting it. If the peer is unresponsive, the retry usually
+            // cannot even open a stream, so the reported failure is `Other` rather than `Timeout`.
             Err(failure @ (ping::Failure::Timeout | ping::Failure::Other { .. })) => {
                 tracing::debug!(peer = %event.peer, %failure, "a peer is not answering pings");
                 self.swarm.close_connection(event.connection);

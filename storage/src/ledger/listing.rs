@@ -15,7 +15,7 @@ use witan_types::{Account, Header, Height, TxId};
 pub enum Ended {
     /// All of the transaction's operations took effect.
     Applied,
-    /// The transaction executed without effect.
+    /// The transaction failed during execution, and none of its operations took effect.
     Failed(FailureReason),
     /// The transaction was rolled back in all groups.
     Aborted(AbortReason),

@@ -16,8 +16,8 @@ use witan_types::codec::encode;
 use witan_types::{Height, Key};
 
 impl LedgerStore {
-    /// Adds a block's undo record to the batch: the previous entries of the reserved keys that the block changes. Also
-    /// deletes the undo record at `height - STATE_WINDOW`.
+    /// Adds a block's undo record to the batch. The record holds the previous entry of each reserved (ledger-internal)
+    /// key that the block changes. Also deletes the undo record at `height - STATE_WINDOW`.
     pub(super) fn put_undo(
         &self,
         batch: &mut WriteBatch,

@@ -9,7 +9,7 @@ use witan_types::{
     Transaction, ValidatorIndex, sha256,
 };
 
-/// The key whose seed is `byte` 32 times.
+/// The secret key whose 32 seed bytes all equal `byte`.
 pub(crate) fn secret(byte: u8) -> SecretKey {
     SecretKey::from_seed([byte; 32])
 }
@@ -22,7 +22,7 @@ pub(crate) fn hash(text: &str) -> Hash {
     sha256(&[text.as_bytes()])
 }
 
-/// The parameters of the known-answer vectors, which must not change with the defaults.
+/// The parameters used in the known-answer vectors. They must stay the same even if the default parameters change.
 fn parameters() -> Parameters {
     Parameters { idle_interval_ms: 10_000, ..Parameters::default() }
 }
@@ -54,7 +54,7 @@ pub(crate) fn genesis() -> Genesis {
     }
 }
 
-/// The checks and ops of protocol version 1, except `Approve`. The signer is the account of seed 11.
+/// A transaction from `account(11)` that uses the checks and ops of protocol version 1, except `Approve`.
 pub(crate) fn transaction() -> Transaction {
     let key = Key::from("color");
     Transaction {
@@ -84,13 +84,14 @@ pub(crate) fn signed_transaction() -> SignedTransaction {
     transaction().sign(&secret(11))
 }
 
-/// Creates configuration version 2, with a prepare timeout of 3 s.
+/// A configuration change (version 2) that sets the prepare timeout to 3 s.
 pub(crate) fn change() -> Change {
     let parameters = Parameters { prepare_timeout_ms: 3_000, ..parameters() };
     Change { version: 2, kind: ChangeKind::Parameters(parameters) }
 }
 
-/// Creates configuration version 3, with the accounts of seeds 11 and 12 as 2-of-2 operators.
+/// A configuration change (version 3) that makes `account(11)` and `account(12)` the operators. Both must then approve
+/// each change.
 pub(crate) fn change_of_operators() -> Change {
     let operators = Operators { accounts: vec![account(11), account(12)], threshold: 2 };
     Change { version: 3, kind: ChangeKind::Operators(operators) }
@@ -135,12 +136,12 @@ pub(crate) fn payload() -> Payload {
     Payload { batches: vec![Batch::of([signed_transaction()])], envelopes: vec![envelope()] }
 }
 
-/// The name of the payload's batch.
+/// The summary (digest, size and expiry) of the batch in the sample payload.
 pub(crate) fn batch_name() -> BatchName {
     BatchName::of(payload().batches[0].transactions())
 }
 
-/// The members of group 1 as holders of batches.
+/// Identifies the validators that store the sample batch: the members of group 1 in epoch 1.
 pub(crate) fn holders() -> Holders {
     Holders { chain: genesis().chain(), group: GroupId(1), epoch: Epoch(1) }
 }
