@@ -16,8 +16,7 @@ const MAX_ROUND: u64 = 1 << 62;
 /// A message between members.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
-    /// A pre-vote: asks whether the receiver also lacks a leader. Carries the height of the sender's last chosen block.
-    /// Neither side promises anything.
+    /// A message of phase two, in which the leader replicates blocks.
     Replication(replication::Message<Ballot>),
     /// A pre-vote: asks whether the receiver also lacks a leader. Carries the height of the sender's last chosen block.
     /// Neither side promises anything.
