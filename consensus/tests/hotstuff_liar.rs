@@ -57,8 +57,9 @@ impl Liar {
         Vote::sign(&self.setup.instance, &self.setup.key, kind, header.tag, *id)
     }
 
-    /// Picks a random quorum certificate for a message in `round`. If it is not from `round - 1`, the message also
-    /// needs the timeout certificate of `round - 1`, which is returned too if known.
+    /// Picks a random quorum certificate (QC) for a message in `round`. If the QC is not from `round - 1`, a valid
+    /// message also needs the timeout certificate of `round - 1`. In that case, also returns that timeout certificate
+    /// if this member has it.
     fn pick_certificates(
         &self,
         round: Round,

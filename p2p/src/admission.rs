@@ -53,9 +53,10 @@ pub(crate) struct Behaviour {
     pending: BTreeMap<ConnectionId, Option<IpAddr>>,
     /// Established inbound connections from non-validators.
     inbound: BTreeMap<ConnectionId, Option<IpAddr>>,
-    /// If `true`, only the driver may dial. Kademlia would otherwise dial any address that a peer sends.
+    /// If `true`, a dial is refused unless `expect_dial` has announced it. Kademlia would otherwise dial any address
+    /// that a peer sends.
     restricts_dials: bool,
-    /// The dial that the driver is about to start.
+    /// The dial that `expect_dial` has announced. It is allowed even if `restricts_dials` is set.
     own_dial: Option<ConnectionId>,
 }
 

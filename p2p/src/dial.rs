@@ -95,7 +95,7 @@ impl Dialer {
         due
     }
 
-    /// The address of the latest attempt, if the peer is a target and not connected.
+    /// The address that was last dialed for `node`, if this node wants a connection to that peer but has none.
     pub(crate) fn pending(&self, node: NodeId) -> Option<&PeerAddress> {
         self.targets
             .get(&node)

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 
 /// Capacity reserved for connection and response events, so that unsolicited traffic cannot crowd them out.
 const RESERVED_EVENTS: usize = 2048;
-/// The interval at which a link's reader retries while the queue is full.
+/// While the queue is full, the task that reads a validator's frames tries to queue its event again at this interval.
 const RETRY: Duration = Duration::from_millis(1);
 
 /// Why an event was not queued.
@@ -52,8 +52,8 @@ impl EventQueue {
         (EventQueue { state: Mutex::new(state), byte_bound: bytes, cuts }, receiver)
     }
 
-    /// Queues a frame, gossip message or request, without using the reserved capacity. Drops the event if a cut
-    /// applies.
+    /// Queues a frame, gossip message or request, without using the capacity reserved for connection and response
+    /// events. Drops the event if an injected network partition blocks it.
     pub(crate) fn try_push(&self, event: NetworkEvent) -> Result<(), PushError> {
         if self.cuts.blocks(&event) {
             return Ok(());
@@ -64,7 +64,8 @@ impl EventQueue {
         if over || free <= RESERVED_EVENTS { Err(PushError::Full(event)) } else { state.push(event) }
     }
 
-    /// Queues a connection or response event, which may use the reserved capacity and exceed the byte limit.
+    /// Queues a connection or response event. These events are exempt from the byte limit, and can use the part of the
+    /// queue that is reserved for them.
     pub(crate) fn push_reserved(&self, event: NetworkEvent) -> Result<(), PushError> {
         let mut state = self.lock();
         match state.release_consumed() {

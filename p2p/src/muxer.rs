@@ -1,5 +1,6 @@
-//! yamux with a bounded receive window. libp2p's adapter does not expose that setting, and lets the windows of one
-//! connection grow to 1 GiB. Each side chooses its own windows, so the wire protocol is the same.
+//! Sets up the yamux stream multiplexer with a limit on each connection's total receive window. libp2p's own yamux
+//! adapter does not expose that setting, and lets the total grow to 1 GiB. The limit does not change the wire protocol,
+//! because each side chooses its own receive windows.
 
 use futures::{AsyncRead, AsyncWrite};
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};

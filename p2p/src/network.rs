@@ -30,7 +30,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use witan_types::{GroupId, NodeId};
 
-/// Capacity of the swarm task's command queue. Commands are dropped if the task is stuck or flooded by its own node.
+/// The capacity of the swarm task's command queue. If the task is stuck, or this node issues commands too fast, the
+/// queue fills up and further commands are dropped.
 const MAX_COMMANDS: usize = 4096;
 
 /// A cloneable handle to a running network, which stops on [`Network::shutdown`] or when the last handle is dropped.
@@ -51,7 +52,8 @@ pub(crate) struct Shared {
     pub(crate) others: OtherChains,
     pub(crate) unreached: UnreachedTable,
     pub(crate) handshakes: HandshakeFailures,
-    /// The pending membership update. It bypasses the command queue, so that a full queue cannot lose a removal.
+    /// The membership update that the swarm task has yet to apply. It is kept outside the command queue, because a full
+    /// queue would drop the update and a removed peer would stay admitted.
     next_members: Mutex<Option<Members>>,
     pub(crate) cuts: Arc<Cuts>,
     pub(crate) own_topics: TopicSet,
@@ -83,7 +85,7 @@ pub fn start_discovering(
     start_with(config, Some(discovery), Resolver::system(), runtime)
 }
 
-/// [`start`] with a given resolver.
+/// Like [`start`], but looks up the peers' host names with `resolver`.
 pub(crate) fn start_with(
     config: NetworkConfig,
     discovery: Option<DiscoveryConfig>,
@@ -229,7 +231,8 @@ impl Network {
         }
     }
 
-    /// Forwards a gossip message that the node has validated. Has no effect more than a few seconds after its arrival.
+    /// Forwards a gossip message that the node has validated. Does nothing if the message arrived more than a few
+    /// seconds ago.
     pub fn pass_on(&self, token: GossipToken) {
         if self.commands.try_send(Command::PassOn(token)).is_err() {
             self.shared.tally.gossip_dropped.one();
@@ -282,7 +285,8 @@ impl Network {
         self.shared.unreached.list()
     }
 
-    /// The peers whose latest dial reached a running node but gave no lasting connection.
+    /// The peers whose latest dial failed even though a node was running at the address. Either that node refused the
+    /// connection, or it was not the expected peer.
     pub fn handshake_failures(&self) -> BTreeMap<NodeId, HandshakeFailure> {
         self.shared.handshakes.list()
     }
@@ -302,7 +306,7 @@ impl Network {
         Ok(())
     }
 
-    /// Stops dialing a peer and closes its connections. It may connect again on its own.
+    /// Stops dialing a peer and closes the connections to it. The peer can still reconnect by dialing this node.
     pub fn remove_peer(&self, node: NodeId) {
         self.command(Command::RemovePeer(node));
     }
@@ -331,22 +335,25 @@ impl Network {
         let me = peer_of(self.shared.me).ok_or(NetworkError::NoKey(self.shared.me))?;
         let members = members(&me, validators, allowed, sources)?;
         *self.shared.next_members.lock().unwrap_or_else(PoisonError::into_inner) = Some(members);
-        // If the queue is full, another command wakes the task.
+        // A full queue may drop this wake-up. That is harmless, because the commands already queued wake the task.
         self.commands.try_send(Command::Wake).ok();
         Ok(())
     }
 
-    /// Adds to [`NetworkConfig::groups`], and replaces [`NetworkConfig::member_of`]. Earlier groups stay subscribed.
+    /// Adds `groups` to [`NetworkConfig::groups`], and replaces [`NetworkConfig::member_of`] with `member_of`. The node
+    /// stays subscribed to the gossip of the groups that were added earlier.
     pub fn set_groups(&self, groups: Vec<GroupId>, member_of: Vec<GroupId>) {
         self.command(Command::SetGroups { groups, member_of });
     }
 
-    /// Up to 64 recently seen peers whose latest identify message named another chain.
+    /// Returns up to 64 recently seen peers that belong to another chain, according to the latest message that each
+    /// sent in libp2p's identify protocol.
     pub fn other_chains(&self) -> Vec<OtherChain> {
         self.shared.others.list(std::time::Instant::now())
     }
 
-    /// Injects a partition that blocks traffic with these peers. Replaces all earlier cuts.
+    /// Injects a network partition. `cuts` gives the direction in which traffic with each peer is blocked, and replaces
+    /// the setting of any earlier call.
     pub fn set_cuts(&self, cuts: BTreeMap<NodeId, Cut>) {
         let partitioned = |(node, cut): (&NodeId, &Cut)| (*cut == Cut::Both).then_some(*node);
         let partitioned = cuts.iter().filter_map(partitioned).collect();

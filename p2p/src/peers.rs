@@ -1,4 +1,4 @@
-//! The table of connected peers, shared between the handles and the swarm task.
+//! The table of connected peers. It is shared between the `Network` handles and the task that runs the libp2p swarm.
 
 use crate::PeerInfo;
 use crate::stream::SendQueue;

@@ -11,7 +11,8 @@ use witan_p2p::{
 };
 use witan_types::{ChainId, GroupId, Hash};
 
-/// Publishes distinct messages on `topic` until `to` receives any of them, since a mesh takes a moment to form.
+/// Keeps publishing new messages on `topic` until the node `to` receives one. The first messages may be lost, because
+/// the gossip mesh takes a moment to form.
 pub async fn gossips_to(from: &Node, to: &mut Node, topic: Topic) {
     let mut round = 0_u32;
     let mut again = tokio::time::interval(Duration::from_millis(50));
@@ -211,7 +212,8 @@ async fn response_bytes_in_flight_to_non_validators_are_bounded() {
         answering.network.respond(token, vec![7; bytes]);
         assert_eq!(asking.response().await.2.is_ok(), comes);
     }
-    // A sent response no longer counts towards the limit. Its bytes may be released slightly late, so allow failures.
+    // Once a response is sent, its bytes no longer count towards the limit. The node may subtract them slightly late,
+    // so some of these requests may still fail.
     let mut answered = 0;
     while answered < 5 {
         stranger.network.request(id(1), 2, vec![]);

@@ -1,5 +1,5 @@
-//! A peer built from libp2p alone, with its default gossipsub control limits and its default yamux: the settings of
-//! Witan 0.1.0.
+//! A test peer that is built from libp2p alone. Like Witan 0.1.0, it uses libp2p's default yamux settings and default
+//! limits on gossipsub control messages.
 
 use crate::harness::{GROUP, Node, config};
 use libp2p::identity::Keypair;
@@ -7,7 +7,7 @@ use libp2p::multiaddr::Protocol;
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::{Multiaddr, Swarm, SwarmBuilder, noise, ping, tcp, yamux};
 
-/// The node number from which the plain peer's key is derived.
+/// The test node number of the peer that is built from libp2p alone. The peer's key is derived from this number.
 pub const PLAIN: u8 = 99;
 
 /// Combines a behaviour with ping, because a node disconnects peers that do not answer pings.

@@ -14,10 +14,10 @@ use witan_types::{Epoch, GroupId, Hash};
 
 /// The folder in the node's home directory that holds the signing markers.
 pub const MARKER_FOLDER: &str = "signed";
-/// Starts the marker's line that says which sequence number the consensus log has reached. The line is absent if the
-/// marker was written by the first release or by hand.
+/// The prefix of the line in a marker file that stores the sequence number reached by the consensus log. The line is
+/// absent if the marker was written by the first release or by hand.
 const RECORDED: &str = "recorded ";
-/// Starts the optional line with the highest epoch that the validator has entered.
+/// The prefix of the optional line in a marker file that stores the highest epoch that the validator has entered.
 const HIGHEST: &str = "highest epoch ";
 
 fn marker_path(home: &Path, group: GroupId, epoch: Epoch) -> PathBuf {
@@ -50,7 +50,8 @@ pub fn recorded(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option<u64>
     read_number(&marker_path(home, group, epoch), RECORDED)
 }
 
-/// The epoch that [`note_highest_epoch`] last wrote to a marker, if any.
+/// Returns the highest epoch that the validator has entered, if [`note_highest_epoch`] has stored that number in the
+/// marker for `group` and `epoch`.
 ///
 /// # Errors
 /// If the disk cannot be read.
@@ -84,7 +85,10 @@ fn foundings_path(home: &Path, group: GroupId) -> PathBuf {
     home.join(MARKER_FOLDER).join(format!("group-{group}-foundings"))
 }
 
-/// The hashes that [`mark_founding`] has stored. Each identifies a shard to which the group's signing marker applies.
+/// Returns the shards to which the group's signing marker applies, as stored by [`mark_founding`]. Each shard is
+/// identified by a hash of its initial configuration, because a different shard can reuse the group ID after operators
+/// recover the network.
+///
 /// An empty list means that the marker applies to every shard with this group ID. A missing or damaged file yields an
 /// empty list.
 ///
@@ -137,8 +141,10 @@ fn read_number(path: &Path, prefix: &str) -> Result<Option<u64>, StorageError> {
     Ok(Some(number.unwrap_or(0)))
 }
 
-/// Notes in an existing marker that record `seq` is durable in the log. It does not sync, because an older number is
-/// still a valid lower bound. The text has a fixed length and fits in a sector, so it is overwritten in place.
+/// Updates an existing marker file to say that the consensus log is durable up to record `seq`.
+///
+/// The file is not synced: if a crash loses the update, the older number is still a valid lower bound. The file can
+/// safely be overwritten in place, because the text has a fixed length and fits in one disk sector.
 ///
 /// # Errors
 /// If there is no marker, or the disk fails.

@@ -1,7 +1,9 @@
-//! Runs the steps of [`crate::formats`] on an open instance, in bounded batches that survive a crash.
+//! Migrates an open RocksDB instance to a newer format by running the steps in [`crate::formats`]. Each step writes in
+//! bounded batches, so that it can resume after a crash.
 //!
-//! Every batch of a step also writes the step's format number and a cursor, and the last batch deletes the cursor. A
-//! binary without the step therefore refuses a half-migrated instance, and a binary with it resumes at the cursor.
+//! Every batch also stores the step's format number and a cursor that marks the step's progress. The last batch deletes
+//! the cursor. An older binary refuses a half-migrated instance, because it does not know the format number. A binary
+//! that knows the step resumes at the cursor.
 
 #[cfg(test)]
 mod tests;
@@ -88,7 +90,8 @@ fn run_step(
         } else {
             batch.delete(CURSOR_KEY);
         }
-        // Crash recovery of the consensus log assumes that each write was synced before the next.
+        // Sync every batch. This database may be the consensus log, whose crash recovery assumes that each write was
+        // synced before the next write began.
         instance.write(batch, true)?;
         if reported.elapsed() >= limits.report_interval {
             let (family, estimated_total) = (pass.family, estimated_entries(instance, pass.family));
@@ -100,7 +103,8 @@ fn run_step(
     Ok(())
 }
 
-/// Rewrites and counts entries from the cursor until the batch is full. Returns the first unvisited key, if any.
+/// Migrates entries into `batch`, starting at the cursor, until the batch is full. Adds the number of visited entries
+/// to `cursor.entries`. Returns the first unvisited key, if any.
 fn fill_batch(
     instance: &Instance,
     pass: &Pass,

@@ -44,7 +44,8 @@ pub(crate) struct PageFile {
     /// The background thread and its job queue; `None` while the file is suspended.
     worker: Mutex<Option<(SyncSender<Job>, JoinHandle<()>)>>,
     index_path: PathBuf,
-    /// The durable checkpoint, which holds one reference to each of its pages.
+    /// The durable checkpoint. Pages are reference-counted, and this checkpoint counts as one reference to each of its
+    /// pages.
     saved: Mutex<Option<TreeCheckpoint>>,
     /// The checkpoints for which writing the index file failed. The write may still have reached the disk, so a restart
     /// could load one of these checkpoints. Their pages must therefore not be reused yet.
@@ -207,7 +208,8 @@ impl PageFile {
     /// Reads every page of the durable checkpoint, and fails at the first damaged one.
     pub(crate) fn verify(&self) -> Result<(), StorageError> {
         let file = self.shared.file()?;
-        // This takes references to the pages, so a new checkpoint can safely be committed during the check.
+        // `checkpoint()` raises the reference counts of the pages. Their space therefore cannot be reused during the
+        // check, even if a new checkpoint is committed.
         let Some(checkpoint) = self.checkpoint() else { return Ok(()) };
         let result = checkpoint
             .pages()

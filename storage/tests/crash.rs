@@ -124,7 +124,8 @@ fn lose_page(path: &Path, page: usize) {
     fs::write(path, bytes).unwrap();
 }
 
-/// A file's new length may reach the disk before all of its pages do.
+/// A file's new length may reach the disk before its new pages do, so a crash can leave a hole anywhere in the last
+/// record.
 #[test]
 fn the_consensus_log_drops_a_last_record_with_any_page_missing() {
     let dir = tempfile::tempdir().unwrap();
@@ -291,7 +292,8 @@ fn a_damaged_ledger_wal_recovers_to_the_last_block_before_the_damage() {
     assert_whole(&open(copy.path()).unwrap().ledger(GROUP), 49);
 }
 
-/// RocksDB's recovery loops forever on a header with a record kind that only recycled logs use.
+/// Damage to a record's header can produce a record kind that RocksDB uses only in recycled write-ahead log files.
+/// RocksDB's recovery loops forever on such a header, so this test checks that opening the storage does not hang.
 #[test]
 fn a_damaged_record_kind_in_the_ledgers_log_is_refused_or_recovered_from() {
     let dir = tempfile::tempdir().unwrap();

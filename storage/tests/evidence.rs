@@ -1,4 +1,5 @@
-//! Evidence survives a restart, only the first record of each kind is kept, and the total is bounded.
+//! Tests of the stored evidence of equivocation. It survives a restart, and the number of records is bounded. If a
+//! validator repeats the same kind of conflict, only the first record is kept.
 
 use crate::common::open;
 use witan_storage::{

@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The maximum number of validators a group may have.
 pub const MAX_VALIDATORS: usize = 128;
-/// The size from which a group is *large*: it avoids all-to-all messages, at some cost in latency.
+/// A group with at least this many members is *large*. A large group avoids all-to-all messages, at some cost in
+/// latency.
 pub const LARGE_GROUP: usize = 16;
 
 /// The fault model of a group.
@@ -84,11 +85,12 @@ impl PartialEq for Claims {
 impl Eq for Claims {}
 
 impl Claims {
-    /// Drains the queue, and returns whether all its signatures are valid. If not, the caller must repeat every check
-    /// that queued a signature.
+    /// Empties the queue, and returns whether all the queued signatures are valid. If any is invalid, the caller must
+    /// repeat every check that queued a signature, because those checks assumed that their signatures were valid.
     pub fn are_right(&self, scheme: Scheme) -> bool {
         let claimed = mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        // The messages of one batch often carry the same certificate.
+        // Several messages in a batch often carry the same certificate, so remove duplicate signatures before
+        // verifying.
         let mut distinct: Vec<Signed> = claimed.iter().flat_map(|(items, _)| items).cloned().collect();
         distinct.sort_unstable_by_key(|item| item.signature.0);
         distinct.dedup();
@@ -110,7 +112,7 @@ impl Committee {
         Committee { keys: keys.into(), faults, scheme: Scheme::Ed25519, claims: None, cache: None }
     }
 
-    /// Sets the signature scheme, for the simulator.
+    /// Replaces the default signature scheme, Ed25519. This method exists for the simulator.
     pub fn under(mut self, scheme: Scheme) -> Committee {
         self.scheme = scheme;
         self
@@ -122,7 +124,8 @@ impl Committee {
         Committee { cache: Some(cache.clone()), ..self }
     }
 
-    /// The totals of the committee's cache; zero without one.
+    /// Returns how many signatures were looked up in the committee's signature cache, and how many of them missed the
+    /// cache and had to be verified. Both counts are zero if the committee has no cache.
     pub fn signature_counts(&self) -> SignatureCounts {
         self.cache.as_ref().map(VerifiedSignatures::counts).unwrap_or_default()
     }
@@ -230,14 +233,18 @@ impl Committee {
         }
     }
 
-    /// A statement is trusted only if more than this many members make it: `f`, or 0 if the quorum size is 1.
+    /// The largest number of members whose word is not enough: a claim is trusted only if more members make it. This
+    /// number is `f`, or 0 if the quorum size is 1.
     pub fn max_doubted(&self) -> usize {
         self.max_faulty().min(self.quorum().saturating_sub(1))
     }
 
-    /// The quorum size. Byzantine: floor((n + f) / 2) + 1, which can exceed 2f + 1 unless n = 3f + 1. Crash: a
-    /// majority. In both, any two quorums share an honest member. Failover: 1, because deciding a block already takes
-    /// all members of the view.
+    /// The quorum size, which depends on the fault model.
+    ///
+    /// With Byzantine faults it is floor((n + f) / 2) + 1, which equals 2f + 1 if n = 3f + 1 and can be larger
+    /// otherwise. With crash faults it is a majority. In both models, any two quorums share an honest member.
+    ///
+    /// With failover it is 1, because a block is decided only after all members of the view have accepted it.
     pub fn quorum(&self) -> usize {
         match self.faults {
             FaultModel::Byzantine => (self.keys.len() + self.max_faulty()) / 2 + 1,

@@ -7,7 +7,8 @@ use crate::genesis::Genesis;
 use crate::transaction::{Key, MAX_VALUE_BYTES, Op, Transaction, TransactionError, check_ttl};
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// The maximum number of items in a list. Even an empty item takes four bytes, for its length prefix.
+/// The maximum number of items in a force-written list. More items would exceed the size limit of a value, because even
+/// an empty item takes four bytes for its length prefix.
 pub const MAX_FORCED_ITEMS: usize = MAX_VALUE_BYTES / size_of::<u32>();
 
 /// The value of an [`Op::Force`].
@@ -30,7 +31,8 @@ pub enum ForcedValue {
 }
 
 impl ForcedValue {
-    /// Refuses a value that no other op could have written.
+    /// Applies the limits of ordinary writes to this value: rejects an oversized value, an empty list or an invalid
+    /// TTL.
     fn check(&self) -> Result<(), TransactionError> {
         let size = match self {
             ForcedValue::Bytes(bytes) => bytes.len(),

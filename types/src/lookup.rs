@@ -1,5 +1,6 @@
-//! A hash map without iteration. Its random order cannot affect any result, so deterministic crates may use it where a
-//! sorted map would cost a dozen 32-byte comparisons per lookup.
+//! A hash map that cannot be iterated. The random order of its entries is therefore never visible, so crates that must
+//! be deterministic can use it. It is faster than a sorted map, which needs about a dozen comparisons of 32-byte keys
+//! per lookup.
 
 #![expect(clippy::disallowed_types, reason = "nothing here iterates over it")]
 

@@ -25,9 +25,9 @@ pub struct Outcome {
     pub block_id: BlockId,
     /// Root of the state after the block.
     pub state_root: Hash,
-    /// Merkle list root of the block's receipts.
+    /// The Merkle root of the list of the block's receipts.
     pub receipts_root: Hash,
-    /// Merkle list root of the block's outbox.
+    /// The Merkle root of the block's outbox, which is the list of messages that the block sends to other groups.
     pub outbox_root: Hash,
     /// Hash of the next epoch's record if this block ends the epoch.
     pub next_epoch: Option<Hash>,
@@ -45,7 +45,7 @@ impl Wire for Outcome {
     const MAX_BYTES: usize = 320;
 }
 
-/// One validator's signature on a result.
+/// One validator's signature on a block's execution result.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SealShare {
     /// The execution result.
@@ -57,7 +57,7 @@ pub struct SealShare {
 }
 
 impl SealShare {
-    /// Signs a result.
+    /// Signs a block's execution result.
     pub fn sign(outcome: Outcome, validator: ValidatorIndex, key: &SecretKey) -> SealShare {
         let signature = key.sign_bytes(&outcome.signing_bytes());
         SealShare { outcome, validator, signature }

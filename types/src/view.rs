@@ -7,10 +7,11 @@ use crate::committee::SignerSet;
 use crate::ids::ValidatorIndex;
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// One view of an epoch. Members are committee indices.
+/// A view of a primary-backup shard: the current members and their primary. Each member is identified by its index in
+/// the epoch's committee.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct View {
-    /// Counts from 1 in every epoch.
+    /// The view's number. The first view of every epoch has number 1.
     pub number: u64,
     /// The member that proposes blocks.
     pub primary: ValidatorIndex,

@@ -1,5 +1,6 @@
-//! The guard's PBFT rules: views only rise, a view has one block per height, and a view change reports every commit
-//! vote above its decided height.
+//! The rules that the remote signer's guard checks before it signs a PBFT message. The view must never decrease. The
+//! key may vote for only one block per view and height. A view change must report every commit vote that the key has
+//! signed above the decided height stated in that view change.
 
 use super::claim::decode;
 use super::{PlantedFault, Refusal, Verdict};
@@ -32,12 +33,12 @@ impl Claim {
     }
 }
 
-/// The view and digest of a statement.
+/// The view and digest of a message that this key has signed.
 type Given = (View, Hash);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub(super) struct Signed {
-    /// The highest view of any statement.
+    /// The highest view in which this key has signed anything.
     view: View,
     /// The lowest height whose votes are remembered.
     floor: Height,

@@ -17,7 +17,7 @@ pub const SEAL_WINDOW: Height = 64;
 pub(super) struct Signed(BTreeMap<Height, Hash>);
 
 impl Signed {
-    /// The lowest height in the window.
+    /// The lowest height for which the guard still remembers what it signed.
     fn floor(&self) -> Height {
         self.0.last_key_value().map_or(0, |(highest, _)| highest.saturating_sub(SEAL_WINDOW - 1))
     }

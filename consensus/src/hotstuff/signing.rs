@@ -1,4 +1,6 @@
-//! Remote signing. A statement is persisted with a blank signature, and is sent and counted once the signer signs it.
+//! With a remote signer, each *statement* (a proposal, vote, order vote or timeout) is first persisted with a
+//! placeholder, or *blank*, signature. The statement is sent and counted only after the signer returns the real
+//! signature.
 
 use super::message::proposal_bytes;
 use super::{HotStuff, Kind, Message, PlantedFault, Round, Vote};
@@ -20,7 +22,8 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl HotStuff {
-    /// This member's latest statement of `kind`, with the statement's round, if it still awaits the remote signer.
+    /// If this member's latest message of `kind` is still unsigned, returns the message's round and what the remote
+    /// signer must sign.
     fn blank(&self, kind: Kind) -> Option<(Round, Unsigned)> {
         let (state, instance) = (&self.state, &self.setup.instance);
         match kind {
@@ -59,7 +62,7 @@ impl HotStuff {
         self.state.promises.one_chain_round.min(vote.round.saturating_sub(1)).min(reported)
     }
 
-    /// Queues the latest statement of `kind` for the signer, if its signature is blank.
+    /// Queues this member's latest message of `kind` for the remote signer, if the message is still unsigned.
     pub(super) fn queue_for_signer(&mut self, kind: Kind) {
         if let Some((_, statement)) = self.blank(kind) {
             self.blanks.push(kind, statement);
@@ -84,7 +87,7 @@ impl HotStuff {
         }
     }
 
-    /// Removes messages with blank signatures from the step's output.
+    /// Removes from the step's output the messages that the remote signer has not signed yet.
     pub(super) fn withhold_blanks(&mut self) {
         self.out.send.retain(|(_, message)| !is_blank(message) || self.rules.0.is(PlantedFault::SendsBlank));
         if self.rules.0.is(PlantedFault::SignsBeforeDurable) {
@@ -92,8 +95,8 @@ impl HotStuff {
         }
     }
 
-    /// Sends and counts a statement that the signer has signed. A refused statement is never sent, but still limits
-    /// what this member may sign next.
+    /// Handles the remote signer's reply by sending the signed message and counting it locally. If the signer refused,
+    /// nothing is sent, but this member still must not contradict the unsigned message.
     pub(super) fn on_signed(&mut self, statement: &Unsigned, signature: Option<Signature>) {
         let is_last =
             |engine: &HotStuff, kind| engine.blank(kind).is_some_and(|(_, it)| it.bytes == statement.bytes);

@@ -1,9 +1,10 @@
 //! A shorter timeout for leaders that are much slower than their peers.
 //!
-//! A leader that proposes just before the timeout never fails, yet its one round can outlast all the others together.
-//! Each member therefore averages how long it waits under each leader, and puts an outlier on probation. Probation
-//! shortens the timeout, so the leader either keeps pace with the others, or times out and is skipped like any failed
-//! one. This is local policy: timing out is always safe.
+//! A leader that always proposes just before the timeout is never treated as failed, yet its round can take longer than
+//! all other leaders' rounds together. Each member therefore averages how long it waits under each leader, and puts an
+//! unusually slow leader on *probation*: that leader's rounds get a shorter timeout. The leader must then keep pace, or
+//! it times out and is skipped like any failed leader. Members need not agree on who is slow, because timing out is
+//! always safe.
 
 use super::certificate::Round;
 use crate::engine::Setup;
@@ -30,7 +31,8 @@ const PROBATION_ROTATIONS: u64 = 256;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowLeaders {
     averages: BTreeMap<ValidatorIndex, Duration>,
-    /// At most f leaders, each with the round in which its probation ends; oldest first.
+    /// The slow leaders that are on probation, which means that their rounds get a shorter timeout. Each entry also
+    /// holds the round in which the probation ends. There are at most f entries, oldest first.
     probation: VecDeque<(ValidatorIndex, Round)>,
 }
 

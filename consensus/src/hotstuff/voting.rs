@@ -24,8 +24,9 @@ impl HotStuff {
         self.wanted = turn;
     }
 
-    /// The payload request, if this member leads the round, has not yet proposed in it, and holds the parent block. A
-    /// leader proposes even after timing out, because the other members may be waiting only for its proposal.
+    /// Describes the block that this member should propose next. Returns `None` unless this member leads the round, has
+    /// not yet proposed in it, and holds the parent block. A leader proposes even after timing out, because its
+    /// proposal may be all that the other members are waiting for.
     fn turn(&self) -> Option<Turn> {
         let (state, round) = (&self.state, self.state.round());
         let has_proposed = state.last_proposed.as_ref().is_some_and(|last| last.round >= round);
@@ -34,8 +35,9 @@ impl HotStuff {
         }
         let parent = self.tree.place(state.high_qc.block)?;
         let ancestors = self.tree.path_down(parent.id, self.decided.height);
-        // Order votes are the second voting phase, which normally makes a block final. After a timeout they may not
-        // reach a quorum. The undecided ancestors then need a new block, to become final by the two-chain rule.
+        // A block normally becomes final through a quorum of order votes (the second voting phase). After a timeout,
+        // that quorum may never form. The undecided ancestors must then become final by the two-chain rule, which
+        // requires a new block on top of them.
         let needed =
             state.opening_tc().is_some() || state.high_qc.round <= state.promises.highest_timeout_round;
         Some(Turn {

@@ -12,13 +12,13 @@ use witan_types::{Header, QuorumSignatures, Seal, SealedHeader, SignerSet, Wire}
 /// The kind of a signed statement. It is part of the signing domain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// A prepare: view, height, block. The leader's prepare is part of its pre-prepare.
+    /// A prepare. The signature covers the view, height and block id. The leader's prepare is part of its pre-prepare.
     Prepare = 0,
-    /// A commit vote: view, height, block.
+    /// A commit vote. The signature covers the view, height and block id.
     Commit = 1,
-    /// A view change: the requested view, the member's decided and prepared blocks.
+    /// A view change. The signature covers the requested view, and the member's decided and prepared blocks.
     ViewChange = 2,
-    /// A new view: view, digest of its reports and certificates.
+    /// A new-view message. The signature covers the view, and a digest of the message's reports and certificates.
     NewView = 3,
 }
 
@@ -77,7 +77,7 @@ pub enum Finality {
 pub struct FinalCertificate {
     /// The block's header.
     pub header: Header,
-    /// The proof.
+    /// The proof that the block is final.
     pub finality: Finality,
 }
 

@@ -38,8 +38,8 @@ pub enum Message {
     /// A prepared certificate, which the leader of a large group forms from the members' prepares. It is never sent to
     /// peers that run release 0.1.1 or older, because they cannot decode this variant.
     Prepared(PreparedCertificate),
-    /// A leader's prepare that conflicts with the decided block, forwarded to expose the leader's equivocation. It is
-    /// sent only in large groups, to the peers that support vote collection.
+    /// Evidence that a leader equivocated: the leader's prepare for a block other than the decided block. A member
+    /// forwards this prepare only in large groups, and only to peers that support vote collection by the leader.
     Rival(Vote),
 }
 

@@ -88,8 +88,8 @@ impl Pbft {
         above.any(|(_, slot)| slot.prepared().map(|(view, _)| view) == view || slot.committed_in() == view)
     }
 
-    /// Whether this member's pending view change must still complete. It must if this member has voted for undecided
-    /// blocks, or if a peer requests the same view or a later one.
+    /// Whether this member's pending view change is still needed. That is the case if this member has voted for
+    /// undecided blocks, or if a peer requests the same view or a later view.
     fn is_view_change_needed(&self) -> bool {
         let is_promised =
             self.promises.slots.last_key_value().is_some_and(|(height, _)| *height > self.decided.height);
@@ -97,9 +97,9 @@ impl Pbft {
         is_promised || others.map(|(_, change)| change.view).any(|view| view >= self.promises.view)
     }
 
-    /// Advances the clock. Time spent waiting for a decision counts against the leader's time limit. Between a failed
-    /// view and the next decision, the network may be to blame, so that time counts only if the leader is already known
-    /// to be slow.
+    /// Advances the clock, and charges the time spent waiting for a decision to the leader's time limit. After a view
+    /// has failed, delays may be the network's fault. Until the next decision, the leader is therefore charged only if
+    /// it is already known to be slow.
     pub(super) fn advance_clock(&mut self, now: Tick) {
         let is_first = self.now == Tick::default(); // The clock is unknown before the first step.
         let counts = self.failures == 0 || self.left_for_slow_leader().is_some();
@@ -109,8 +109,8 @@ impl Pbft {
         self.now = now;
     }
 
-    /// Time left in a slow leader's turn. Returns `None` after more than f failed views in a row, so that every leader
-    /// gets the full timeout and misjudging leaders as slow cannot harm liveness.
+    /// The time left in the leader's turn, if the leader is considered slow. Returns `None` once more than f views in a
+    /// row have failed. Every leader then gets the full timeout, so a wrong judgement of slowness cannot harm liveness.
     fn left_for_slow_leader(&self) -> Option<Duration> {
         let few = usize::try_from(self.failures).is_ok_and(|few| few <= self.setup.committee.max_faulty());
         self.turns.left_if_slow().filter(|_| few)
@@ -146,8 +146,8 @@ impl Pbft {
     }
 
     /// The highest height known to be final, even if its block has not arrived. The progress timer restarts when this
-    /// height rises, so a member that merely lacks blocks does not leave a working view. A member that left alone could
-    /// not vote again until the others changed view too.
+    /// height rises, so a member that merely lacks blocks does not leave a working view. If it were the only member to
+    /// leave, it could not vote again until the others changed view too.
     pub(super) fn newest_final(&self) -> Height {
         self.target.as_ref().map_or(self.decided.height, |target| target.block.height)
     }

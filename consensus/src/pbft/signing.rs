@@ -53,7 +53,8 @@ impl Pbft {
         Some((StatementId { kind, view, height }, bytes.into()))
     }
 
-    /// Queues `message`, which was just logged as record `seq`, for the remote signer if it lacks a signature.
+    /// If `message` is still unsigned, queues it for the remote signer. The caller has just logged the message as
+    /// record `seq`.
     pub(super) fn queue_for_signer(&mut self, seq: Seq, message: &Message) {
         if let Some((id, statement)) = self.blank(message) {
             self.blanks.push(id, statement);
@@ -61,7 +62,7 @@ impl Pbft {
         }
     }
 
-    /// After a restart, queues the logged messages that still lack a signature for the remote signer.
+    /// After a restart, finds the logged messages that are still unsigned, and queues them for the remote signer.
     pub(super) fn restore_blanks(&mut self) {
         let promises = &self.promises;
         let request = promises.open_view_change().cloned().map(Message::ViewChange);

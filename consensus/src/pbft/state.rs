@@ -49,7 +49,8 @@ pub(super) struct Recorded<T> {
 /// This member's votes at one height.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Slot {
-    /// The last prepare.
+    /// This member's last commit vote at this height. The record includes the prepared certificate that justified the
+    /// vote, which is the member's highest-view certificate for the height.
     pub(super) prepare: Option<Recorded<Prepare>>,
     /// The last commit vote, which has this member's highest-view prepared certificate for the height.
     pub(super) commit: Option<Recorded<Commit>>,
@@ -121,7 +122,7 @@ impl Promises {
         self.new_view.as_ref().map_or(0, |new_view| new_view.value.decided.header.height)
     }
 
-    /// This member's request for `view`, if it has not entered that view yet.
+    /// This member's view-change message, if the member has requested a view but has not entered it yet.
     pub(super) fn open_view_change(&self) -> Option<&ViewChange> {
         let request = self.view_change.as_ref().map(|request| &*request.value);
         request.filter(|request| request.view == self.view && !self.is_active())
@@ -137,7 +138,8 @@ impl Promises {
         self.slots.values().filter_map(Slot::oldest_record).min()
     }
 
-    /// The view records that are still needed: the last new view, and the pending view change if there is one.
+    /// The sequence numbers of the log records that are needed to restore the view: the last new-view message, and the
+    /// pending view change, if any.
     pub(super) fn view_records(&self) -> impl Iterator<Item = Seq> {
         let entered = self.new_view.as_ref().map(|entered| entered.seq);
         let request =

@@ -135,7 +135,8 @@ impl Pbft {
         Some(link.point())
     }
 
-    /// Requests validation of the proposal at `height`, and once it is valid returns its block and signature.
+    /// Asks the host to validate the proposal at `height`. Once the host has found the proposal valid, returns the
+    /// proposed block and the leader's signature.
     fn validated_proposal(
         &mut self,
         below: Point,
@@ -248,8 +249,8 @@ impl Pbft {
     }
 
     /// Counts a vote, and checks whether this member or the voter is lagging. If the voter is in a later view or far
-    /// ahead, this member asks it for catch-up certificates. This member instead sends such certificates if the voter
-    /// is in an older view, is far behind, or repeats a vote for a decided height.
+    /// ahead, this member asks the voter for catch-up certificates. If the voter is in an older view, is far behind, or
+    /// repeats a vote for a decided height, this member sends the voter such certificates.
     fn on_vote(&mut self, kind: Kind, from: ValidatorIndex, vote: &Vote) -> Option<Counted> {
         let counted = self.count(kind, from, vote);
         let (height, decided) = (vote.block.height, self.decided.height);

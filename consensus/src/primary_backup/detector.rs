@@ -20,7 +20,8 @@ struct Watch {
     is_suspected: bool,
 }
 
-/// The failure detector's state for each monitored peer. A primary monitors its backups, and a backup the primary.
+/// The failure detector's state for each monitored peer. The primary monitors its backups, and each backup monitors the
+/// primary.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Detector(BTreeMap<ValidatorIndex, Watch>);
 
@@ -37,7 +38,8 @@ impl Detector {
         self.0.entry(member).and_modify(|watch| watch.is_disconnected = true);
     }
 
-    /// Counts a heartbeat interval. If work is pending, a disconnected member is suspected at once.
+    /// Records that a heartbeat interval has passed, and suspects the members that have been silent for too long. If
+    /// work is pending, a disconnected member is suspected at once.
     pub(super) fn on_beat(&mut self, has_work: bool) {
         for watch in self.0.values_mut() {
             watch.missed = watch.missed.saturating_add(1);

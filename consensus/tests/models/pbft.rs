@@ -19,7 +19,7 @@ use witan_types::{BlockId, Hash, Height};
 
 /// Honest members.
 const HONEST: usize = 3;
-/// The number of honest signatures that make a quorum with the Byzantine member's.
+/// The number of honest signatures needed for a quorum, given that the Byzantine member also signs.
 const HONEST_QUORUM: usize = 2;
 /// The maximum number of heights in any configuration.
 const MAX_HEIGHTS: usize = 3;
@@ -69,7 +69,8 @@ struct Member {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct State {
     members: [Member; HONEST],
-    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
+    /// Whether any step so far has lowered a member's floor. The floor is a lower bound on the height that the member
+    /// tells readers to wait for. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -222,12 +223,13 @@ impl Pbft {
 
     fn may_prepare(&self, state: &State, member: &Member, id: Id) -> bool {
         let at = height(id);
-        // Sibling blocks are symmetric, so the second is offered only after some member has prepared the first.
+        // The two children of a block are interchangeable. To shrink the state space, a member may prepare the second
+        // child only after some member has prepared the first.
         let is_second_child = id.is_multiple_of(2);
         let first_was_shown =
             || state.members.iter().any(|it| it.prepared.iter().any(|view| view[at - 1] == id - 1));
-        // Events in later views cannot enable a prepare, so the prepare can always be ordered before them. To save
-        // states, skip the prepare once any member has entered a later view.
+        // To shrink the state space, allow no prepare once any member has entered a later view. No outcome is lost: a
+        // prepare never depends on events in later views, so the checker also explores a run in which it comes first.
         let is_late = state.members.iter().any(|it| it.view > member.view && it.entered);
         if is_late || !self.takes_part(member) || (is_second_child && !first_was_shown()) {
             return false;
@@ -370,8 +372,8 @@ impl Polled for Pbft {
         })
     }
 
-    /// Members never restart in this model, so the height that a member gives readers never falls and is its own lower
-    /// bound. [`super::pbft_window`] covers restarts.
+    /// A lower bound on the height that each member tells readers to wait for. Members never restart in this model, so
+    /// that height never falls, and its current value serves as the bound. [`super::pbft_window`] covers restarts.
     fn floors(&self, state: &State) -> Marks {
         self.marks(state)
     }

@@ -35,7 +35,8 @@ enum Broken {
     CountUnwritten,
 }
 
-/// An entry: its term and its proposer, since a mutant may elect two leaders in a term. Term 0 means no entry.
+/// A log entry, identified by its term and its proposer. The term alone is not enough, because a deliberately broken
+/// model may elect two leaders in one term. Term 0 means no entry.
 type Entry = (u8, u8);
 
 /// A log, padded with entries of term 0.
@@ -58,7 +59,8 @@ struct Member {
 struct Candidacy {
     end: (u8, u8),
     votes: [bool; MEMBERS],
-    /// The leader's log, or `None` until it wins. `held` has its match indices, and `commit` its commit index.
+    /// The candidate's log as leader, or `None` until the candidate wins. The next two fields hold the leader's match
+    /// index for each member (`held`) and its commit index (`commit`).
     log: Option<Log>,
     held: [u8; MEMBERS],
     commit: u8,
@@ -69,7 +71,8 @@ struct State {
     members: [Member; MEMBERS],
     candidacies: [[Option<Candidacy>; MEMBERS]; MAX_TERMS],
     crashed: bool,
-    /// Whether any step so far lowered a bound on a member's answers to readers. See [`Polled::lowers_a_floor`].
+    /// Whether any step so far has lowered a member's floor. The floor is a lower bound on the height that the member
+    /// tells readers to wait for. See [`Polled::lowers_a_floor`].
     has_floor_fallen: bool,
 }
 
@@ -256,7 +259,8 @@ impl Polled for Raft {
         state.has_floor_fallen
     }
 
-    /// A member answers a reader with its last log index. As in the engine, entries not yet on disk count too.
+    /// The height that each member tells readers to wait for, which is the member's last log index. As in the engine,
+    /// entries that are not yet on disk count too.
     fn marks(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| match self.mistake {
             Some(Mistake::DecidedMarks) => it.commit.into(),
@@ -457,8 +461,8 @@ fn setting(terms: usize, entries: usize) -> Raft {
     Raft { terms, entries, crashes: true, broken: None, mistake: None }
 }
 
-/// Asserts that the mutant forks. `CommitOlderTerm` (figure 8 of the Raft paper) needs four terms with three members,
-/// and `CountUnwritten` needs a crash.
+/// Asserts that the chain can fork when the model has the bug `broken`. With three members, `CommitOlderTerm` (figure 8
+/// of the Raft paper) takes four terms to cause a fork. `CountUnwritten` causes a fork only after a crash.
 fn forks_if(broken: Broken) {
     let (terms, entries) = if broken == Broken::CommitOlderTerm { (4, 1) } else { (3, 2) };
     let model =

@@ -1,5 +1,6 @@
-//! The address book: the newest record of each validator, kept in a file with one record in hex per line. It is a
-//! cache, so an unreadable file or line only costs a lookup.
+//! The address book holds each validator's newest signed address record. It is saved in a file, with one hex-encoded
+//! record per line. The file is only a cache: if it is unreadable or a line is damaged, the node looks up the missing
+//! addresses again.
 
 use super::record::{MAX_RECORD_BYTES, SignedAddress};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +11,11 @@ use tokio::sync::watch;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{ChainId, NodeId};
 
-/// Read limit for the file. It allows for twice [`MAX_VALIDATORS`] records, as joining and leaving validators overlap.
+/// The maximum number of bytes read from the file. It allows for twice [`MAX_VALIDATORS`] records, because the file can
+/// list both the old and the new validators during a membership change.
 const MAX_FILE_BYTES: usize = 2 * MAX_VALIDATORS * (2 * MAX_RECORD_BYTES + 1);
-/// The minimum interval between writes, since a validator can change its record at will.
+/// The minimum interval between writes of the file. Without this limit, a validator could cause constant disk writes by
+/// changing its address record again and again.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) struct AddressBook {

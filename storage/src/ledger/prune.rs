@@ -139,8 +139,9 @@ impl LedgerSnapshot<'_> {
                 Some(entry) => batch.put_cf(history, version, entry.encode()),
                 None => batch.delete_cf(history, version),
             }
-            // A value longer than a location is an entry stored in the index itself, which is always the key's oldest
-            // version. Stop here, because advancing would scan the tombstones of versions pruned earlier.
+            // The index normally stores only an entry's location, so a longer value must be an entry that earlier
+            // pruning copied into the index. Such a copy is always the key's oldest version. Stop here, because
+            // advancing would scan the tombstones of versions pruned earlier.
             if value.len() > super::items::ItemLocation::BYTES {
                 return Ok(());
             }

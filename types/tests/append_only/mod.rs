@@ -1,11 +1,12 @@
-//! Compares generated known-answer vectors with their file. Every crate that has vectors includes this module by path.
+//! Compares generated test vectors with the vectors saved in a file. Every crate that has vectors includes this module
+//! by path.
 //!
-//! `WITAN_WRITE_VECTORS=1` adds files and cases, and never changes or drops one.
+//! With `WITAN_WRITE_VECTORS=1`, new files and test cases are saved. Existing cases are never changed or removed.
 
 use std::io::ErrorKind;
 use std::path::Path;
 
-/// Division of a file into cases. Lines that start with `#` are comments, and may change.
+/// How a file of test vectors is divided into cases. Lines that start with `#` are comments, and are not compared.
 #[derive(Clone, Copy)]
 #[allow(dead_code, reason = "each crate uses one layout")]
 pub(crate) enum Layout {
@@ -23,7 +24,7 @@ fn cases(text: &str, layout: Layout) -> Vec<String> {
     }
 }
 
-/// Asserts that the file at `path` holds the cases of `generated`.
+/// Asserts that the file at `path` contains the same test vectors as the text `generated`.
 pub(crate) fn check(path: &Path, generated: &str, layout: Layout) {
     let may_add = std::env::var_os("WITAN_WRITE_VECTORS").is_some_and(|value| value == "1");
     if let Err(problem) = compare(path, generated, layout, may_add) {

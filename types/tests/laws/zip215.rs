@@ -62,8 +62,8 @@ fn with_torsion(key_torsion: &EdwardsPoint, commitment_torsion: &EdwardsPoint, m
     signed(key, commitment, (nonce + challenge * secret).to_bytes(), message)
 }
 
-/// Returns whether `item` is valid. Asserts the same result singly, in a batch of one, duplicated, and at each position
-/// among valid items.
+/// Returns whether the signature `item` is valid. Also asserts that batch verification agrees when the batch holds the
+/// item alone, holds it twice, or holds it at any position among valid signatures.
 fn verdict(item: &Signed) -> bool {
     let single = Scheme::Ed25519.verify(&item.key, &item.message, &item.signature);
     let wrong_at = |places: &[usize]| if single { vec![] } else { places.to_vec() };
