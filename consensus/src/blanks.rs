@@ -1,12 +1,14 @@
 //! Queues an engine's statements (such as votes) for a remote signer. An unsigned statement is called *blank*.
 //!
-//! A statement is offered for signing only once its record is durable. Otherwise a power failure could leave the signer
-//! with a promise that the engine has forgotten, and the signer would refuse the engine's view changes for good.
+//! A statement is offered for signing only once its record is durable. Otherwise, after a power failure, the signer
+//! could remember a vote that the engine has forgotten. The engine's view-change messages would omit that vote, so the
+//! signer would never sign them.
 
 use crate::engine::{Seq, Unsigned};
 use std::collections::VecDeque;
 
-/// The unsigned statements. The key `P` identifies a statement's slot in the engine's state.
+/// The statements that wait for the remote signer. Each has a key of type `P`, which tells the engine where in its
+/// state to put the signature.
 #[derive(Clone, Debug)]
 pub(crate) struct Blanks<P> {
     /// The statements that are not yet durable, each with its record's sequence number once that is assigned.

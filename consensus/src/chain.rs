@@ -100,7 +100,7 @@ impl<T> Chain<T> {
         })
     }
 
-    /// Adds an entry on top.
+    /// Appends an entry to the log.
     pub(crate) fn push(&mut self, block: Arc<Block>, seq: Seq, note: T) {
         let entry = Entry { id: block.id(), bytes: encoded_length(&*block), block, seq, note };
         self.bytes = self.bytes.saturating_add(entry.bytes);

@@ -57,14 +57,14 @@ pub struct Setup {
     pub me: ValidatorIndex,
     /// This validator's key. If it is [remote](SecretKey::remote), see [`Engine::unsigned`].
     pub key: SecretKey,
-    /// The block from which the epoch starts. The engine treats it as a block of round (or view, or term) 0, regardless
-    /// of the tag in its header.
+    /// The block from which the epoch starts. The engine treats it as a block of round (or view, or term) 0, even if
+    /// its header records a different number.
     pub base: Header,
     /// The newest block that is sealed (a quorum has signed its execution result) and locally durable, initially
     /// `base`. It is the root of the block tree.
     pub stable: Header,
-    /// A quorum's signatures on the execution result of `stable`, which prove that block to peers. `None` if `stable`
-    /// is the epoch's base block.
+    /// A quorum's signatures on the execution result of `stable`. The engine can send them to peers as proof that the
+    /// block is final. `None` if `stable` is the epoch's base block.
     pub stable_seal: Option<Seal>,
     /// The proposers of `stable` and of its ancestors in this epoch, newest first. The length is at most
     /// [`PROPOSERS_A_MEMBER`] times the committee size.
@@ -159,7 +159,8 @@ impl Turn {
         Arc::new(Block { header, payload: draft.payload })
     }
 
-    /// Whether both turns have the same height, tag and parent. Their undecided ancestors may differ.
+    /// Whether both requests are for a block with the same height, tag (round or term) and parent. Their lists of
+    /// undecided ancestors may differ.
     pub fn is_place_of(&self, other: &Turn) -> bool {
         (self.height, self.tag, self.parent) == (other.height, other.tag, other.parent)
     }
@@ -202,9 +203,9 @@ pub struct Evidence {
     pub key: PublicKey,
     /// The kind of conflict, e.g. "two votes in a round".
     pub conflict: &'static str,
-    /// The first signed bytes and signature.
+    /// The first of the conflicting messages, with its signature.
     pub first: witan_types::Signed,
-    /// The second signed bytes and signature.
+    /// The second of the conflicting messages, with its signature.
     pub second: witan_types::Signed,
 }
 
@@ -257,7 +258,7 @@ pub enum Input<E: Engine> {
     Ahead(ValidatorIndex),
     /// This node is about to stop. A leader may transfer leadership, which saves the group a timeout.
     Leaving,
-    /// The connection to this member has closed, so it has probably stopped.
+    /// The connection to the given member has closed, which suggests that the member has stopped.
     Disconnected(ValidatorIndex),
     /// The root group, acting as the view service, has finalized this view of the epoch. Only engines under
     /// [`FaultModel::Failover`] receive it.
@@ -273,11 +274,12 @@ pub enum Input<E: Engine> {
 /// A failure report: the engine asks the view service for a new view that excludes the suspected members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Suspicion {
-    /// The number of the view that is to end.
+    /// The number of the view that this report asks the view service to replace.
     pub view: u64,
     /// The members that seem to have failed.
     pub suspects: Vec<ValidatorIndex>,
-    /// Whether this member holds a block of the epoch.
+    /// Whether the reporting member stores any block of this epoch. The view service uses this to reject reports from a
+    /// member that has lost its data.
     pub has_block: bool,
 }
 
@@ -287,7 +289,7 @@ pub struct Suspicion {
 pub struct Outputs<E: Engine> {
     /// Messages that need not wait for an fsync, because they make no promise that a power failure could break.
     pub at_once: Vec<(To, E::Message)>,
-    /// Records for the write-ahead log. They must be durable before the following outputs are released.
+    /// Records for the write-ahead log. They must be durable before the host acts on the fields declared below.
     pub persist: Vec<(Seq, E::Record)>,
     /// Records below this sequence number may be deleted once `persist` is durable.
     pub truncate: Option<Seq>,
@@ -295,11 +297,13 @@ pub struct Outputs<E: Engine> {
     pub send: Vec<(To, E::Message)>,
     /// Timers to set. Setting a timer again replaces its deadline. Timers are never cancelled.
     pub timers: Vec<(E::Timer, Duration)>,
-    /// The leader asks for a payload. A later turn replaces an earlier one.
+    /// Asks the host for the payload of the block that this leader will propose. A new request replaces any earlier
+    /// one.
     pub want: Option<Turn>,
     /// Blocks that the host must validate against the ledger before the engine votes for them.
     pub validate: Vec<Arc<Block>>,
-    /// Final blocks, in height order without gaps or repeats. A restart resumes above the ledger's durable height.
+    /// Final blocks, in height order without gaps or repeats. After a restart, the engine resumes with the first block
+    /// that is not yet durable in the ledger.
     pub decided: Vec<Arc<Block>>,
     /// Asks the host to fetch sealed blocks up to this height and to report them as [`Input::Stable`], because peers
     /// have truncated blocks that the engine needs.
@@ -325,7 +329,7 @@ impl<E: Engine> Default for Outputs<E> {
     }
 }
 
-/// A summary of an engine's state, for `consensus_status`, metrics and explanations.
+/// A summary of an engine's state, for the `consensus_status` RPC method, metrics and diagnostic messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EngineStatus {
     /// The current round, view or term.
@@ -372,7 +376,7 @@ pub trait Engine: Sized + Debug {
     /// The kind of faults that the engine tolerates.
     const FAULTS: FaultModel;
 
-    /// Starts, or restarts from every record that was durable before the crash and not truncated.
+    /// Starts the engine. On a restart, `records` must hold every log record that became durable and was not truncated.
     fn open(setup: Setup, records: Vec<(Seq, Self::Record)>) -> (Self, Outputs<Self>);
 
     /// Checks a message's sender, signatures, quorums and consistency. It is stateless, so any thread can run it.
@@ -389,8 +393,11 @@ pub trait Engine: Sized + Debug {
     /// The blocks that a message carries: the host checks their payload (client signatures) before `step` sees them.
     fn blocks(message: &Self::Message) -> Vec<&Arc<Block>>;
 
-    /// The block that a record holds. An operator's forced recovery of another group can discard that group's blocks.
-    /// The host uses this method to detect logged blocks that depend on messages from a discarded block.
+    /// Returns the block in `record`, if any.
+    ///
+    /// When an operator forces the recovery of another group, some of that group's blocks may be discarded. The host
+    /// uses this method to find blocks in this engine's log that depend on cross-group messages from the discarded
+    /// blocks.
     fn recorded_block(_record: &Self::Record) -> Option<&Arc<Block>> {
         None
     }

@@ -1,8 +1,10 @@
-//! The hook for mutation tests. Engines consult it before their safety rules. A production build has no mutants.
+//! Lets mutation tests enable a *mutant*: a deliberate bug that the tests must catch. Before an engine applies a safety
+//! rule, it checks whether a mutant of that rule is enabled. A production build has no mutants.
 
 use std::marker::PhantomData;
 
-/// The enabled mutant, if any. The type is zero-sized except in tests and with the feature `planted-faults`.
+/// The deliberate bug (mutant) that a mutation test has enabled, if any. The type is zero-sized unless it is compiled
+/// for tests or with the feature `planted-faults`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Planted<F> {
     #[cfg(any(test, feature = "planted-faults"))]

@@ -204,7 +204,8 @@ fn time_with_cut_link(link: Option<(usize, usize)>) -> u128 {
     cluster.now_ms()
 }
 
-/// Leaders rotate, so a member that misses one leader's messages could stall the whole group when that member leads.
+/// A member that cannot hear one leader falls behind. Because leaders rotate, that member soon has to lead, and could
+/// then stall the whole group.
 #[test]
 fn one_cut_link_hardly_slows_hotstuff() {
     let whole = time_with_cut_link(None);

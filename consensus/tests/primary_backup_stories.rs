@@ -1,5 +1,6 @@
-//! Directed tests of primary-backup, in which the test acts as the view service. A scenario with a mutant must fork the
-//! chain with the mutant, and not without it. `paxos_stories.rs` has the remaining mutants of replication.
+//! Scenario tests of the primary-backup engine, in which the test acts as the view service. Some scenarios target a
+//! mutant (a deliberate bug): the chain must fork if and only if the mutant is enabled. `paxos_stories.rs` covers the
+//! other mutants of the replication code that the two engines share.
 
 use crate::common::stage::{Drafts, Staged, forks_only_under, ids};
 use witan_consensus::engine::{Engine as _, Input, Outputs, Seq, Setup, Suspicion};
@@ -28,7 +29,7 @@ impl Staged for PrimaryBackup {
     }
 }
 
-/// Lets member 0 decide a block with all backups.
+/// Has the primary, member 0, propose a block, and delivers all messages so that the block is decided.
 fn start(stage: &mut Stage) {
     stage.drafts = Drafts::WhenTold;
     stage.deliver(|_| true);
@@ -41,15 +42,16 @@ fn propose(stage: &mut Stage, primary: usize) {
     stage.deliver(|_| true);
 }
 
-/// Fires a member's timers `beats` times without delivering any message, and returns its suspicion, if any.
+/// Fires a member's timers `beats` times and drops all messages. Returns the member's report of failed peers, if any.
 fn wait(stage: &mut Stage, member: usize, beats: usize) -> Option<Suspicion> {
     (0..beats).for_each(|_| stage.fire_timers(member));
     stage.lose(|_| true);
     stage.engine(member).suspicion()
 }
 
-/// Lets `backup` time out. If it then reports a suspicion with `has_block` set, acts as the view service and promotes
-/// the backup in a view that excludes the suspects.
+/// Fires the timers of `backup` so that it suspects the primary. If the backup reports a failure and holds a block of
+/// this epoch, the test acts as the view service: it gives the backup a new view, in which the backup is primary and
+/// the suspected members are removed.
 fn fail_over(stage: &mut Stage, backup: usize) {
     if let Some(suspicion) = wait(stage, backup, 20).filter(|it| it.has_block) {
         let view = View::first(stage.size()).after(stage.setup(backup).me, &suspicion.suspects);

@@ -26,7 +26,8 @@ use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 
-/// Asserts for each (script, mutant) pair that the script passes normally and fails when all members run the mutant.
+/// Each case pairs a script with a deliberate bug. Asserts that the script passes without the bug, and fails when the
+/// bug is enabled on all members.
 fn assert_scripts_catch<E: Told>(engine: &str, cases: &[(&str, E::Fault)])
 where
     E::Fault: std::fmt::Debug,

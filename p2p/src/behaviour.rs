@@ -76,7 +76,8 @@ pub(crate) type TopicSet = Arc<RwLock<HashSet<TopicHash>>>;
 
 impl DataTransform for OwnTopics {
     fn inbound_transform(&self, message: RawMessage) -> io::Result<Message> {
-        // libp2p forwards the unused key field, with which a peer could pad a message beyond the next receiver's limit.
+        // Witan does not use the `key` field, but libp2p forwards it. A peer could fill that field so that the
+        // forwarded message exceeds the next receiver's size limit, so reject any message that has a key.
         let is_oversized = message.key.is_some() || message.data.len() > MAX_GOSSIP_BYTES;
         if is_oversized || !self.0.read().is_ok_and(|own| own.contains(&message.topic)) {
             return Err(io::ErrorKind::InvalidData.into());
@@ -93,10 +94,11 @@ impl DataTransform for OwnTopics {
 #[derive(Clone, Debug)]
 pub(crate) struct Members {
     pub(crate) validators: BTreeSet<PeerId>,
-    /// The peers with which this node keeps validator links: all other validators, or none if it is not a validator.
+    /// The peers to which this node keeps direct streams. On a validator these are all other validators. On any other
+    /// node the set is empty.
     pub(crate) partners: BTreeSet<PeerId>,
     pub(crate) allowed: Option<BTreeSet<PeerId>>,
-    /// The unlisted peers that may connect for requests only.
+    /// Peers that are not on the allowlist but may still connect. They may only exchange requests and responses.
     pub(crate) sources: BTreeSet<PeerId>,
 }
 
@@ -107,10 +109,12 @@ impl Members {
     }
 }
 
-/// An alias of the request protocol, by which a node announces that it understands state sync requests. They must be
-/// sent only to such nodes, because Witan 0.1.0 penalizes the sender of an unknown request.
+/// A second name for the request protocol. A node advertises this name to show that it understands state sync requests.
+/// Never send those requests to a node that does not advertise it, because Witan 0.1.0 penalizes the sender of an
+/// unknown request.
 pub(crate) const STATE_SYNC: &str = "state-sync";
-/// Like [`STATE_SYNC`], for the requests that confirm a transaction's expiry and versions.
+/// Another name for the request protocol, like [`STATE_SYNC`]. A node advertises this name to show that it understands
+/// the requests that confirm a transaction's outcome, such as whether the transaction has expired.
 pub(crate) const OUTCOMES: &str = "outcomes";
 pub(crate) const KADEMLIA: &str = "kad";
 /// Prefix of the protocol name by which a node announces its newest supported protocol version.
@@ -121,7 +125,8 @@ pub(crate) fn protocol_name(chain: ChainId, protocol: &str) -> String {
     format!("/witan/1/{chain}/{protocol}")
 }
 
-/// The `protocol_version` that this node sends in identify. A peer with another value counts as on another chain.
+/// The `protocol_version` that this node sends in libp2p's identify protocol. A peer that sends a different value is
+/// treated as belonging to another chain.
 pub(crate) fn chain_name(chain: ChainId) -> String {
     protocol_name(chain, "node")
 }

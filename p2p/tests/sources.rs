@@ -1,4 +1,4 @@
-//! Unlisted peers of a permissioned network.
+//! Tests how a node in a permissioned network treats peers that are not on its allowlist.
 
 use crate::harness::{GROUP, Node, config, id, ids, within};
 use crate::peers::gossips_to;
@@ -46,7 +46,8 @@ async fn a_removal_takes_effect_although_the_command_queue_is_full() {
     let mut node = Node::start(NetworkConfig { allowed: Some(ids(&[5])), ..config(1, &[1]) });
     let _follower = Node::start(NetworkConfig { peers: vec![node.address()], ..config(5, &[1]) });
     node.connected(id(5)).await;
-    // The runtime has one thread, so nothing drains the queue.
+    // Publish until the queue overflows. The runtime has one thread and this loop never yields, so the network task
+    // cannot drain the queue.
     while node.network.counters().gossip_dropped == 0 {
         node.network.publish(TOPIC, vec![0]);
     }

@@ -1,4 +1,4 @@
-//! Storage errors. Each message names the path, the failure and the next step.
+//! Storage errors. Each message gives the path, what failed, and what the operator should do next.
 
 use rocksdb::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,8 @@ use witan_types::{ChainId, GroupId, Height};
 /// A failure of a storage operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StorageError {
-    /// The disk or its quota is full. Earlier writes are intact, and a validator stops voting.
+    /// The disk is full or its quota is used up. Earlier writes are intact. A validator that gets this error stops
+    /// voting.
     #[error("the disk of {} is full ({reason}); free some space and start the node again", path.display())]
     Full {
         /// The file or directory being written.

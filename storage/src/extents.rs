@@ -16,7 +16,7 @@ pub(crate) struct Extents {
 }
 
 impl Extents {
-    /// Starts with one reference to each of these (offset, length) pairs.
+    /// Creates an allocator in which the `used` extents, given as (offset, length), each have a reference count of 1.
     pub(crate) fn with(used: impl Iterator<Item = (u32, u32)>) -> Extents {
         let used: BTreeMap<u32, (u32, u32)> = used.map(|(offset, length)| (offset, (length, 1))).collect();
         let (mut end, mut free) = (0, BTreeMap::new());

@@ -112,7 +112,8 @@ impl Instance {
         Ok(instance)
     }
 
-    /// Opens the instance of `chain` in `dir`, if there is one, without locking or changing it.
+    /// Opens the database in `dir` without locking or changing it. The database must belong to `chain`. Returns `None`
+    /// if there is no database.
     pub(crate) fn open_read_only(
         dir: &Path,
         role: Role,
@@ -163,7 +164,7 @@ impl Instance {
         Ok(())
     }
 
-    /// Records `chain` in a new instance. Fails if the instance belongs to another chain.
+    /// Stores the chain id if the database has none yet. Fails if the database holds a different chain id.
     pub(crate) fn set_chain(&self, chain: ChainId) -> Result<(), StorageError> {
         let Some(bytes) = self.get("default", CHAIN_KEY)? else {
             let mut batch = WriteBatch::new();
@@ -195,8 +196,9 @@ impl Instance {
         self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
     }
 
-    /// Calls `change` while RocksDB cannot create files, as on a full disk. Next, lets RocksDB create files again and
-    /// calls `then`. Returns the text of the resulting RocksDB options file.
+    /// Lets a test see which options are in effect after an option change has failed. Calls `change` while RocksDB
+    /// cannot create files, as on a full disk, and calls `then` once it can again. Returns the text of RocksDB's newest
+    /// options file.
     #[cfg(test)]
     pub(crate) fn options_after_failed(&self, change: impl FnOnce(), then: impl FnOnce()) -> String {
         let away = self.dir.with_extension("away");
@@ -215,7 +217,7 @@ impl Instance {
         self.db.property_int_value_cf(self.family(family), name).ok().flatten().unwrap_or(0)
     }
 
-    /// The bytes of a family's current tables, without blob files.
+    /// The total size in bytes of a column family's live SST files. Blob files are not counted.
     pub(crate) fn table_bytes(&self, family: &str) -> u64 {
         self.property(family, "rocksdb.live-sst-files-size")
     }
@@ -247,7 +249,7 @@ impl Instance {
         self.db.write_opt(batch, &options).map_err(|error| self.error(&error))
     }
 
-    /// Makes everything written before durable.
+    /// Makes all earlier writes durable.
     pub(crate) fn sync(&self) -> Result<(), StorageError> {
         self.db.flush_wal(true).map_err(|error| self.error(&error))
     }
@@ -329,8 +331,8 @@ fn refuse_data_without_current(dir: &Path, role: Role) -> Result<(), StorageErro
     Ok(())
 }
 
-/// Adds the likely file to a corruption error that names none. RocksDB names the file when a table is damaged, so an
-/// error without a file name probably comes from a write-ahead log.
+/// If a corruption error does not say which file is damaged, makes it point to the write-ahead log. That log is the
+/// likely cause, because RocksDB does name the file when an SST file is damaged.
 fn name_damaged_log(error: StorageError, dir: &Path) -> StorageError {
     let StorageError::Corrupt { path, reason, next_step } = error else { return error };
     if path != dir {

@@ -1,5 +1,5 @@
-//! A restore builds a new ledger database in a staging folder, and then [switches](crate::switch) to it. This module
-//! also makes hard-link copies of the current database, to preserve it before a state sync.
+//! Restores a ledger by building a new database in a staging folder and then [switching](crate::switch) to it. This
+//! module can also copy the current database with hard links, so that its data is not lost in a state sync.
 
 use crate::database::{FOLDER, LedgerDb};
 use crate::error::StorageError;
@@ -27,8 +27,8 @@ struct Staging {
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        // If the deletion fails, it is retried when the ledger is next opened. `remove_dir` removes the ledger's folder
-        // only if it is empty.
+        // Errors are ignored, because opening the ledger deletes any leftover staging folder. The second call cannot
+        // delete an existing ledger, because `remove_dir` removes only empty folders.
         remove_if_present(&self.folder.join(STAGING)).ok();
         fs::remove_dir(&self.folder).ok();
     }
@@ -48,15 +48,17 @@ impl StagedLedger {
         })
     }
 
-    /// The new database. Every handle from it must be dropped before the commit.
+    /// The new database. Drop every handle obtained from it before calling `commit`.
     pub fn db(&self) -> &LedgerDb {
         &self.db
     }
 
-    /// Puts the new database in place, and returns the folder that holds the replaced database, if any.
+    /// Replaces the current database with the new one. Returns the folder that holds the old database, if there was
+    /// one.
     ///
     /// # Errors
-    /// If the disk fails. The old database is then intact, or the next opening completes the switch.
+    /// If the disk fails. In that case, either the old database is intact, or the replacement is completed when the
+    /// ledger is next opened.
     pub fn commit(self) -> Result<Option<PathBuf>, StorageError> {
         self.db.instance.sync()?;
         let StagedLedger { db, staging } = self;

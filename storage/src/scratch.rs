@@ -42,10 +42,10 @@ pub fn roomiest_folder<'a>(own: &'a Path, offered: Option<&'a Path>) -> &'a Path
     offered.filter(|offered| free(offered) > free(own)).unwrap_or(own)
 }
 
-/// Fails unless writing `bytes` in `dir` leaves `min_free_bytes` free.
+/// Checks that the disk of `dir` would still have `min_free_bytes` free after writing `bytes` more bytes.
 ///
 /// # Errors
-/// [`StorageError::Full`], or if the free space cannot be determined.
+/// [`StorageError::Full`] if it would not, or an I/O error if the free space cannot be determined.
 pub fn require_space(dir: &Path, bytes: u64, min_free_bytes: u64) -> Result<(), StorageError> {
     let free = fs4::available_space(dir).map_err(|error| StorageError::from_io(&error, dir))?;
     if free >= bytes.saturating_add(min_free_bytes) {

@@ -57,7 +57,8 @@ fn ended(kind: u8) -> Ended {
     }
 }
 
-/// A generated chain, and its expected list entries, oldest first, each with the transaction's recipients.
+/// A generated chain, together with the transactions that a list query should return for it. The transactions are
+/// ordered oldest first, and each is paired with its recipients.
 #[derive(Default)]
 struct History {
     commits: Vec<BlockCommit>,
@@ -136,7 +137,7 @@ fn block(
     commit
 }
 
-/// The highest possible list position in a block.
+/// Returns a position in the transaction list that comes after every receipt of the block at `height`.
 fn last_of(height: Height) -> ListPlace {
     ListPlace { height, place: u32::MAX }
 }

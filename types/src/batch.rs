@@ -19,7 +19,8 @@ pub enum Batch {
         #[borsh(deserialize_with = "bounded_transactions::<MAX_BATCH_TRANSACTIONS, _>")]
         Vec<IdentifiedTransaction>,
     ),
-    /// A reference to transactions that a quorum stores. Used only among a group's members, until the block is decided.
+    /// A reference to transactions that a quorum has stored. This form is exchanged only among a group's members, and
+    /// only before the block is decided.
     Named(HeldBatch),
 }
 
@@ -29,7 +30,7 @@ impl Batch {
         Batch::Inline(transactions.into_iter().map(Into::into).collect())
     }
 
-    /// The transactions of an inline batch; empty for a named batch.
+    /// The batch's transactions. Empty for `Batch::Named`, which only refers to transactions stored elsewhere.
     pub fn transactions(&self) -> &[IdentifiedTransaction] {
         match self {
             Batch::Inline(transactions) => transactions,
@@ -80,7 +81,7 @@ pub struct BatchName {
 }
 
 impl BatchName {
-    /// The name of a batch of these transactions.
+    /// Computes the summary of a batch that contains `transactions`.
     pub fn of(transactions: &[IdentifiedTransaction]) -> BatchName {
         BatchName::with_encoding(transactions).0
     }
@@ -105,8 +106,8 @@ impl BatchName {
         Domain { chain, group, epoch, role: Role::Batch }.signing_bytes(self)
     }
 
-    /// Signs an acknowledgement that the batch's transactions are well formed, validly signed, match this name, and are
-    /// durably stored on this node.
+    /// Signs this batch summary. The signature attests that this node has durably stored the matching transactions, and
+    /// that they are well formed and validly signed.
     pub fn sign(&self, holders: &Holders, key: &SecretKey) -> Signature {
         key.sign_bytes(&self.signing_bytes(holders))
     }
@@ -130,14 +131,15 @@ pub struct Holders {
 /// An availability certificate: a quorum attests that it stores the batch, so an honest signer can serve it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct HeldBatch {
-    /// The name.
+    /// The signed summary of the batch: its digest, transaction count, size and expiry.
     pub name: BatchName,
     /// The signatures of the members that store the batch.
     pub held_by: QuorumSignatures,
 }
 
 impl HeldBatch {
-    /// Checks that a quorum signed the name. `committee` must be the committee that `holders` identifies.
+    /// Checks that a quorum signed the batch's summary, `self.name`. `committee` must be the committee of the group and
+    /// epoch in `holders`.
     ///
     /// # Errors
     /// If the signatures do not form a valid quorum certificate.

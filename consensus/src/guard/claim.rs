@@ -1,4 +1,5 @@
-//! Parses the bytes that a node wants signed. Anything but a validator's statement is refused.
+//! Parses the bytes that a node asks the remote signer to sign. The bytes are refused unless they are a known kind of
+//! validator statement, such as a vote.
 
 use super::{PlantedFault, Refusal, hotstuff, pbft};
 use crate::engine::{Engine, Unsigned};
@@ -12,7 +13,7 @@ use witan_types::{
     Transaction,
 };
 
-/// The fields of a statement that the guard checks.
+/// The fields of a statement that the remote signer checks against what it has signed before.
 pub(super) enum Claim {
     Batch,
     Seal(Height),
@@ -22,8 +23,9 @@ pub(super) enum Claim {
 
 pub(super) enum Parsed {
     InEpoch(GroupId, Epoch, Claim),
-    /// A transaction by which a validator asks to become a voting member, or reports failed members. It needs no
-    /// signing history, because it names its own epoch and cannot conflict with another statement.
+    /// A transaction by which a validator asks to become a voting member, or reports failed members. The signer need
+    /// not remember it, because the transaction specifies the epoch in which it applies and cannot conflict with
+    /// anything else that the validator signs.
     RootRequest,
 }
 
@@ -41,7 +43,7 @@ pub(super) fn parse(
     if domain.chain != chain && !planted.is(PlantedFault::SignsOtherChain) {
         return Err(Refusal::OtherChain);
     }
-    // Each group has its own signing history, so this limit bounds memory.
+    // The signer keeps a history for each group, so limiting the group id bounds the signer's memory.
     require((domain.group.0 as usize) < MAX_GROUP_IDS)?;
     let claim = match domain.role {
         Role::Transaction => {

@@ -15,13 +15,15 @@ pub type Round = u64;
 /// The kind of a signed statement. It is part of the signing domain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// A leader's proposal: round, block, digest of the justifying certificates.
+    /// A leader's proposal. The signature covers the round, the block id, and a digest of the certificates that justify
+    /// the proposal.
     Proposal = 0,
-    /// A vote: round, block.
+    /// A vote. The signature covers the round and the block id.
     Vote = 1,
-    /// An order vote: round, block.
+    /// An order vote, which is a second-phase vote for a certified block. The signature covers the round and the block
+    /// id.
     OrderVote = 2,
-    /// A timeout: round, round of the highest quorum certificate held.
+    /// A timeout. The signature covers the round that timed out and the round of the signer's highest QC.
     Timeout = 3,
 }
 
@@ -40,7 +42,7 @@ pub(super) const MAX_TIMEOUT_CERTIFICATE_BYTES: usize = 2 * MAX_CERTIFICATE_BYTE
 /// Votes of a quorum for one block in one round: proof that no other block can be certified in that round.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct QuorumCertificate {
-    /// The round, which is the block's tag; 0 for the epoch's base.
+    /// The round in which the block was proposed. It is 0 for the base block, from which the epoch starts.
     pub round: Round,
     /// The block.
     pub block: BlockId,
@@ -71,13 +73,14 @@ impl QuorumCertificate {
         verifier.rules.verify_signed_round(self.round, of)
     }
 
-    /// Checks a certificate that a timeout reports.
+    /// Verifies this QC when a timeout carries it as the highest QC. Mutation tests can disable this check.
     pub(super) fn verify_as_highest(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if verifier.rules.checks_highest() { self.verify(verifier) } else { Ok(()) }
     }
 }
 
-/// Order votes of a quorum for one block: the block and its ancestors are final (AIP-89).
+/// A quorum of order votes for one block, which proves that the block and its ancestors are final. An order vote is a
+/// second-phase vote, cast once the block has a QC (Aptos AIP-89).
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct OrderCertificate {
     /// The block's round, at least 1.

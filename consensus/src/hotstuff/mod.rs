@@ -147,7 +147,8 @@ pub struct HotStuff {
     setup: Setup,
     base: BlockId,
     rules: SafetyRules,
-    /// The safety state. `saved` is its latest log record, and `unsaved` is set when this step must write a new record.
+    /// The voting state that must survive a crash. `saved` is the sequence number of the latest log record that holds
+    /// this state. `unsaved` is set when the current step must write a new record.
     state: SafetyState,
     unsaved: bool,
     saved: Option<Seq>,
@@ -160,7 +161,8 @@ pub struct HotStuff {
     tree: Tree,
     history: ProposerHistory,
     decided: Place,
-    /// The highest height that was emitted as decided, or was already durable in the ledger at startup.
+    /// The height up to which the host has all decided blocks. The engine has output each of them, unless the block was
+    /// already durable in the ledger at startup.
     emitted: Height,
     entered: Round,
     /// The current round's proposals, at most one from each possible leader. Several are kept because the actual leader
@@ -282,7 +284,7 @@ impl Engine for HotStuff {
 }
 
 impl HotStuff {
-    /// Like [`Engine::open`], with a planted fault for mutation tests.
+    /// Like [`Engine::open`], but enables a deliberate bug for mutation tests.
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn open_with_fault(
         setup: Setup,
@@ -292,7 +294,7 @@ impl HotStuff {
         HotStuff::start(setup, records, SafetyRules(Planted::one(fault)))
     }
 
-    /// Like [`Engine::verify`], with a planted fault for mutation tests.
+    /// Like [`Engine::verify`], but enables a deliberate bug for mutation tests.
     ///
     /// # Errors
     /// The same as [`Engine::verify`].
@@ -417,8 +419,8 @@ impl HotStuff {
         }
     }
 
-    /// The check that stateless verification cannot make: a round-0 QC has no signatures, so it must name this epoch's
-    /// base block.
+    /// Returns false for a round-0 QC that names any block other than the epoch's base block. A round-0 QC has no
+    /// signatures, so anyone could forge it. `verify` cannot make this check, because it does not know the base block.
     fn matches_base(&self, qc: &QuorumCertificate) -> bool {
         qc.round != 0 || qc.block == self.base
     }
@@ -485,7 +487,8 @@ impl HotStuff {
         }
     }
 
-    /// Decides the blocks that are final, either by an order certificate (AIP-89) or by the two-chain rule.
+    /// Decides the blocks that have become final. A block is final if it has an order certificate (Aptos AIP-89), or if
+    /// its child was certified in the very next round (the two-chain rule).
     fn advance_decided(&mut self) {
         if let Some(order) = self.state.order.as_ref().filter(|order| order.round > self.decided.tag) {
             self.decide(order.block);
@@ -532,7 +535,8 @@ impl HotStuff {
         self.out.truncate = self.saved.map(|saved| oldest_block.map_or(saved, |oldest| oldest.min(saved)));
     }
 
-    /// Sends a newly signed message, and counts it locally once the safety record that contains it is durable.
+    /// Sends a message that this member has just signed, and schedules a write of the safety state. The member
+    /// processes its own copy of the message only once that write is durable.
     fn persist_and_send(&mut self, kind: Kind, message: Message) {
         self.queue_for_signer(kind);
         self.send_signed(&message);

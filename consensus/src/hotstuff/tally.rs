@@ -14,7 +14,8 @@ pub const ROUND_WINDOW: Round = 64;
 pub(super) enum Counted {
     /// The author's first vote in the round.
     New,
-    /// A duplicate, which suggests that the author is missing a certificate.
+    /// The same vote was already counted. The author is probably resending it because it has not seen the round's
+    /// certificate.
     Duplicate,
     /// Equivocation. Holds the author's earlier vote for a different block in the same round.
     Conflicts(Vote),
@@ -106,7 +107,8 @@ pub(super) struct Timeouts {
 }
 
 impl Timeouts {
-    /// Counts a timeout. Returns false if it is outside the window or its author is already counted in that round.
+    /// Counts a timeout. Returns false if its round is more than `ROUND_WINDOW` rounds from `current`, or if `from` is
+    /// already counted in that round.
     pub(super) fn add(&mut self, current: Round, from: ValidatorIndex, timeout: &Timeout) -> bool {
         if !in_window(timeout.round, current) {
             return false;

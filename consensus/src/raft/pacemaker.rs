@@ -7,13 +7,15 @@ use crate::pacing::{backed_off, spread};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::time::Duration;
 
-/// The minimum delay when a timer is set for the remainder of a timeout, because the host's clock may be coarse.
+/// The shortest delay for an election timer that is set again to wait out the rest of a timeout. A minimum is needed
+/// because the host's clock may be too coarse to measure a shorter delay.
 const MIN_WAIT: Duration = Duration::from_millis(1);
 
 /// The engine's timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Starts a pre-vote, unless a leader was heard from meanwhile. The serial number identifies stale timers.
+    /// Starts a pre-vote, unless this member has heard from a leader since the timer was set. The value is a serial
+    /// number, by which the engine recognizes stale timers.
     Election(u64),
     /// Makes the leader of this term send heartbeats.
     Heartbeat(Term),
@@ -104,7 +106,7 @@ impl Raft {
     }
 
     /// The time to wait before starting an election. It starts at the base timeout and grows with each failed election.
-    /// Up to 100% jitter is added to avoid split votes (section 5.2).
+    /// Up to 100% jitter is added to avoid split votes (Raft paper, section 5.2).
     ///
     /// A new epoch has no leader to wait for, so one designated member gets a short timeout.
     fn election_timeout(&self) -> Duration {
@@ -134,7 +136,8 @@ impl Raft {
         }
     }
 
-    /// Starts a pre-vote. If the leader was heard from meanwhile, instead restarts the timeout from that moment.
+    /// Starts a pre-vote if the leader has been silent for a whole election timeout. Otherwise sets the timer again, to
+    /// fire one timeout after the leader's last message.
     fn on_election_timer(&mut self) {
         self.running.election = false;
         let heard = self.heard.map(|heard| heard.0).filter(|heard| *heard > self.running.since);

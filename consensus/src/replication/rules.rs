@@ -8,7 +8,8 @@ pub fn may_accept<B: Ord>(promised: B, ballot: B) -> bool {
     ballot >= promised
 }
 
-/// The highest chosen height, given how far each member has durably accepted one ballot's chain (section 2.3).
+/// Returns the highest height that a quorum has accepted, which makes it chosen ("Paxos Made Simple", section 2.3).
+/// `accepted` holds each member's highest durably accepted height, all under the same ballot.
 pub fn chosen(accepted: &[Height], quorum: usize) -> Option<Height> {
     crate::raft::rules::held_by_quorum(accepted, quorum)
 }

@@ -108,7 +108,8 @@ impl Stage {
         self.deliver(|letter| letter.is_new_view(view) && letter.is_among(members));
     }
 
-    /// Delivers the three phases of `view` among `members`, for each height up to `height` in order.
+    /// For each height up to `height`, delivers the pre-prepares, then the prepares, then the commit votes of `view`.
+    /// Only messages between `members` are delivered.
     pub fn run(&mut self, members: &[usize], view: View, height: Height) {
         for height in base().height + 1..=height {
             self.deliver(|letter| letter.is_pre_prepare(view, height) && letter.is_among(members));

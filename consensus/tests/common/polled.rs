@@ -1,6 +1,8 @@
-//! A [`Cluster`] that checks strict (linearizable) reads. A reader asks members for their [`Mark`]: an upper bound on
-//! the height or round that may have been decided. The reader then waits until the chain reaches the mark. The cluster
-//! records each member's mark after every step.
+//! A [`Cluster`] that checks strict (linearizable) reads.
+//!
+//! A reader polls members for their [`Mark`]s. A member's mark is an upper bound on the height (or round) of any block
+//! that it has helped to decide. From the answers the reader derives a target, and waits until the chain reaches it.
+//! The cluster records each member's mark after every step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,18 +22,19 @@ use witan_types::{
 #[derive(Debug)]
 struct Read {
     height: Height,
-    /// The highest [`Mark`] (height or round) that the chain had reached before the block at `height` was decided. If
-    /// the read waits for no higher mark, it can miss that block.
+    /// The highest [`Mark`] (height or round) that the chain had reached before the block at `height` was decided. The
+    /// read is sure to see that block only if it waits for a mark above this value.
     stale: Mark,
     /// The lowest mark that each member has reported since the read began.
     lowest: Vec<Option<Mark>>,
 }
 
-/// The marks and decisions that the members have reported.
+/// The history against which reads are checked: the blocks that members decided, and the marks (heights or rounds to
+/// wait for) that they would have given a reader.
 #[derive(Debug)]
 pub struct Polls {
     kind: EngineKind,
-    /// For each possible poll, the members that the reader asks and how many of them must answer.
+    /// Each set of members that a reader may poll, with the number of answers that the reader needs from that set.
     quorums: Vec<(SignerSet, usize)>,
     /// Each member's current mark; `None` while the member is down.
     marks: Vec<Option<Mark>>,
@@ -73,15 +76,17 @@ impl Polls {
         (Cluster::new(&Subject { open, commitments, scheme, max_timeout }, size, seed, Weather::FOUL), polls)
     }
 
-    /// Looks for a stale read, considering every quorum and every time at which its members could have answered.
-    /// Returns the height of the decided block that such a read would miss.
+    /// Returns the height of a decided block that some read could have missed, if there is such a block. The check
+    /// assumes the worst case: the reader may poll any quorum, and each member replies with the lowest mark (height or
+    /// round to wait for) that it has had since the read began.
     pub fn stale_read(&self) -> Option<Height> {
         let is_stale = |read: &&Read| self.required(&read.lowest).any(|required| required <= read.stale);
         self.reads.iter().find(is_stale).map(|read| read.height)
     }
 
-    /// Asserts that no read could have missed a decided block. Also asserts that a new read would complete: a quorum
-    /// can answer it, and some running member has decided `chain` up to the highest height or round in the answers.
+    /// Asserts that no read could have missed a decided block, and that a new read would complete. A new read completes
+    /// if a quorum of members report a mark (a height or round to wait for), and some running member has already
+    /// reached the highest of those marks. `chain` holds the decided headers.
     pub fn assert_fresh_and_reached(&self, chain: &BTreeMap<Height, Header>) {
         assert_eq!(self.stale_read(), None, "{:?}: a read misses this block", self.kind);
         let tip = self.decided.iter().flatten().max().and_then(|height| chain.get(height));
@@ -95,7 +100,8 @@ impl Polls {
         marks::reached(self.kind, instance().epoch, tip)
     }
 
-    /// For each poll with enough answers, the [`Mark`] that the chain must reach before the read is served.
+    /// Yields the [`Mark`] that a read would wait for, once for each set of members that a reader may poll. `answers`
+    /// holds each member's reported mark. A set in which too few members have answered is skipped.
     fn required(&self, answers: &[Option<Mark>]) -> impl Iterator<Item = Mark> {
         self.quorums.iter().filter_map(move |(members, quorum)| {
             marks::required(members.iter().filter_map(|member| answers[member.at()]), *quorum)

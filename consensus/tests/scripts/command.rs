@@ -1,4 +1,4 @@
-//! A line of a script: a name, words, and `key=value` options.
+//! Parses a line of a script into a command name, positional arguments ("words") and `key=value` options.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::str::FromStr;
@@ -30,12 +30,12 @@ impl Command {
         Ok(words.pop_front().map(|name| Command { name, words, options }))
     }
 
-    /// Takes the next word.
+    /// Removes and returns the next positional argument.
     pub fn word(&mut self) -> Result<String, String> {
         self.words.pop_front().ok_or_else(|| "a word is missing".to_owned())
     }
 
-    /// Takes all words.
+    /// Removes and returns all remaining positional arguments.
     pub fn words(&mut self) -> Vec<String> {
         std::mem::take(&mut self.words).into()
     }

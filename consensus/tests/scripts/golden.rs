@@ -20,7 +20,8 @@ fn folder_of(engine: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts").join(engine)
 }
 
-/// Whether a script produces its expected outputs. Never rewrites the script, so `player` may run a mutant.
+/// Whether a script produces its expected outputs. This never regenerates the script file, so it is safe to call with a
+/// `player` whose engine has a deliberate bug.
 pub fn holds(engine: &str, script: &str, player: &mut impl Player) -> bool {
     let text = fs::read_to_string(folder_of(engine).join(script).with_extension("txt")).unwrap();
     play(&text, player).is_ok_and(|played| played == text)

@@ -32,7 +32,8 @@ fn start(number: u8, resolver: Resolver) -> (Network, mpsc::Receiver<NetworkEven
     start_with(config, None, resolver, &Handle::current()).unwrap()
 }
 
-/// Asserts that a node connects to a peer whose host name resolves to `before`, followed by the peer's real address.
+/// Asserts that a node connects to a peer even though the peer's host name resolves to the wrong addresses in `before`
+/// first, and to the real address last.
 async fn connects_past(before: Vec<SocketAddr>) {
     let (peer, _events) = start(1, resolver(Vec::new()));
     let (node, mut events) = start(2, resolver([before, vec![peer.listen_address()]].concat()));
@@ -49,7 +50,8 @@ async fn a_peer_is_reached_behind_addresses_that_refuse_or_stay_silent() {
     connects_past(vec![refusing.local_addr().unwrap(), silent.local_addr().unwrap()]).await;
 }
 
-/// Eight other nodes fill libp2p's concurrent dials, so one of them always answers first.
+/// libp2p dials eight addresses at a time. The first eight addresses here belong to other nodes, so a wrong node always
+/// answers before the real peer is dialed.
 #[tokio::test]
 async fn a_peer_is_reached_behind_addresses_where_other_nodes_answer() {
     let others: Vec<_> = (10..18).map(|number| start(number, resolver(Vec::new()))).collect();

@@ -183,7 +183,8 @@ impl Driver {
         }
     }
 
-    /// Scores a fault, and bans and disconnects the peer if its score reaches the threshold.
+    /// Adds a penalty for `fault` to the peer's misbehaviour score. If the score reaches the threshold, bans and
+    /// disconnects the peer.
     pub(super) fn report(&mut self, node: NodeId, fault: Misbehaviour) {
         self.shared.tally.misbehaviours.one();
         let now = Instant::now();

@@ -1,5 +1,6 @@
-//! Storage of a block's small items, such as receipts and changes. Consecutive items share a compressed record, so that
-//! writes are cheap and reading an item does not load the whole block. Indexes store only an item's [`ItemLocation`].
+//! Stores a block's small items, such as receipts and state changes. A few consecutive items are compressed together
+//! into one database record. This is cheaper to write than one record per item, and cheaper to read from than one
+//! record per block. Indexes store only an item's [`ItemLocation`].
 
 use super::compression::Compressor;
 use super::{LedgerSnapshot, LedgerStore};

@@ -25,12 +25,12 @@ const MIN_REFERENCED_BYTES: usize = 128;
 /// Says where to find a value that a transaction read, so that its stored receipt need not copy the value.
 #[derive(Clone, Copy, BorshSerialize, BorshDeserialize)]
 enum Reference {
-    /// The key's entry before the block.
+    /// The transaction read the value that the key had before the block was executed.
     Before,
     /// The first `items` items of the list that the key holds after the block. Used when a transaction read the list
     /// and the same block then appended to it.
     ListPrefix { items: u32, version: Version },
-    /// The key's entry after the block.
+    /// The transaction read the value that the key has after the block is executed.
     After,
 }
 
@@ -57,7 +57,8 @@ impl LedgerStore {
         has_references
     }
 
-    /// Adds the receipts' locations to the account index, by recipient and, if enabled, by signer.
+    /// Adds each receipt's location to the account index, under each recipient of the transaction. If `indexes_signers`
+    /// is set, the location is also added under the signer.
     fn put_accounts<'a>(
         &self,
         batch: &mut WriteBatch,
@@ -175,8 +176,8 @@ fn written_by(commit: &BlockCommit, key: &Key, entry: &Entry) -> Option<Referenc
     let after = commit.changes.get(at)?.1.as_ref()?;
     match (&entry.value, &after.value) {
         _ if after == entry => Some(Reference::After),
-        // To recover the prefix that the transaction read, a reader must decode the whole list. So use a reference only
-        // if the list is not much larger than the prefix.
+        // The transaction read a prefix of the list. Resolving a reference to that prefix requires decoding the whole
+        // list, so use a reference only if the list is at most twice as large as the prefix.
         (Value::List(read), Value::List(items))
             if items.starts_with(read)
                 && items.len() <= 2 * read.len()
@@ -226,7 +227,8 @@ impl LedgerSnapshot<'_> {
         Ok(Some((height, self.resolve(height, stored)?)))
     }
 
-    /// Fills in the referenced entries of a receipt of the block at `height`.
+    /// Rebuilds the full receipt by looking up each value that `stored` holds only as a reference. `height` is the
+    /// height of the receipt's block.
     pub(super) fn resolve(&self, height: Height, stored: StoredReceipt) -> Result<Receipt, StorageError> {
         let StoredReceipt { mut receipt, references, .. } = stored;
         let TransactionOutcome::Applied { reads } = &mut receipt.outcome else { return Ok(receipt) };

@@ -12,8 +12,8 @@ use witan_types::{Epoch, GroupId};
 pub(super) struct Floors(BTreeMap<(GroupId, Epoch), u64>);
 
 impl Floors {
-    /// Notes a write of record `seq`. If `seq` is below the floor, where the next truncation starts, the floor is
-    /// lowered so that the truncation covers this record.
+    /// Notes that record `seq` was written. A truncation deletes only records at or above the log's floor. So if `seq`
+    /// is below the floor, the floor is lowered to `seq`.
     pub(super) fn append(&mut self, log: (GroupId, Epoch), seq: u64) {
         if let Some(floor) = self.0.get_mut(&log) {
             *floor = seq.min(*floor);

@@ -14,10 +14,10 @@ use tempfile::TempDir;
 const KEYS: u8 = 5;
 /// Limits that split a pass over [`KEYS`] entries into three batches.
 const SMALL: Limits = Limits { batch_entries: 2, batch_bytes: usize::MAX, report_interval: Duration::MAX };
-/// The column families that the steps rewrite, by folder.
+/// Each database's folder, with the column families that the test migrations rewrite in that database.
 const DATA: [(&str, [&str; 2]); 2] = [("consensus", ["records", "batches"]), ("ledger", ["state", "blocks"])];
 
-/// A pass that appends a byte to each value. Not idempotent, so a repeated or skipped entry shows.
+/// A migration pass that appends a byte to each value, so a test can tell if an entry was migrated twice or skipped.
 macro_rules! append {
     ($family:literal, $byte:literal) => {
         Pass {
@@ -73,7 +73,7 @@ fn put(instance: &Instance, family: &str, key: &[u8], value: &[u8]) {
     instance.write(batch, true).unwrap();
 }
 
-/// A data directory in the first released formats.
+/// Creates a data directory whose databases are in their oldest supported formats.
 fn released() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path(), 0).unwrap();
@@ -89,7 +89,7 @@ fn released() -> TempDir {
 
 type Contents = BTreeMap<(&'static str, Vec<u8>), Vec<u8>>;
 
-/// Every entry of both instances.
+/// Returns every entry of the consensus log's database and of the ledger's database.
 fn contents(storage: &Storage) -> [Contents; 2] {
     [(&storage.consensus, &log::FAMILIES[..]), (&storage.ledger.instance, &families::FAMILIES[..])].map(
         |(instance, families)| {
@@ -102,8 +102,9 @@ fn contents(storage: &Storage) -> [Contents; 2] {
     )
 }
 
-/// The expected contents of both instances after migrating the directory from [`released`]. `formats` has each
-/// instance's format number. `suffixes[i]` is the text appended to every value in each instance's data family `i`.
+/// The expected contents of the consensus log and the ledger after migrating the directory that [`released`] creates.
+/// `formats` holds the two databases' format numbers. `DATA` lists two column families per database, and `suffixes`
+/// holds the text that the migration appends to each value of the first family and of the second.
 fn expected(formats: [u32; 2], suffixes: [&str; 2]) -> [Contents; 2] {
     [0, 1].map(|index| {
         let mut all = Contents::from([(("default", FORMAT_KEY.into()), formats[index].to_be_bytes().into())]);
@@ -136,13 +137,13 @@ fn write_ends(log: &[u8]) -> Vec<usize> {
     std::iter::successors(next(0), |end| next(*end)).collect()
 }
 
-/// The path of the write-ahead log that the last opening of `folder` wrote.
+/// The path of the newest write-ahead log file of the database in `folder`.
 fn newest_log(files: &BTreeMap<PathBuf, Vec<u8>>, folder: &str) -> PathBuf {
     let is_log = |path: &&PathBuf| path.starts_with(folder) && path.extension().is_some_and(|it| it == "log");
     files.keys().filter(is_log).max().unwrap().clone()
 }
 
-/// The migration lines that `action` logs, without the directory's path.
+/// Runs `action` and returns the log lines about migration, with the path `dir` removed from each line.
 fn logged(dir: &Path, action: impl FnOnce()) -> Vec<String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     let subscriber = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
@@ -213,8 +214,9 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
                 fs::write(crashed.path().join(path), &bytes[..if path == log { length } else { other }])
                     .unwrap();
             }
-            // A release that does not know the interrupted step must refuse the directory once a batch is committed.
-            // Batches 1 to 6 belong to the first step, and the rest to the third, so open with 0 or 2 known steps.
+            // Once a migration step has committed a batch, a release that lacks the step must refuse the directory.
+            // Batches 1 to 6 belong to step 1 and the rest to step 3, so such a release knows 0 or 2 steps
+            // respectively.
             match open(crashed.path(), if committed > 6 { 2 } else { 0 }) {
                 Ok(storage) if committed == 0 => assert_eq!(contents(&storage), expected([1, 3], ["", ""])),
                 Err(StorageError::NewerFormat { dir, .. }) if committed > 0 => {
@@ -228,7 +230,7 @@ fn a_crash_in_or_after_any_batch_is_refused_by_older_versions_and_resumed() {
     }
 }
 
-/// The first ledger step, failing in the middle of its second batch.
+/// A variant of the ledger's first migration step that fails partway through its second batch.
 const FAILING: &[Step] = &[Step {
     format: 4,
     passes: &[Pass {

@@ -1,4 +1,5 @@
-//! A page file's descriptor, which stays open only while its group runs.
+//! The file descriptor for a state tree's page file. It is kept open only while this node runs the consensus group that
+//! owns the tree.
 
 use std::fs::File;
 use std::io;

@@ -17,7 +17,8 @@ struct BlobFile {
 }
 
 impl BlobFile {
-    /// Parses a line of the property `rocksdb.sstables`, the only place where the library shows single blob files.
+    /// Parses one line of the property `rocksdb.sstables`. The RocksDB bindings offer no other way to get statistics
+    /// for individual blob files.
     fn parse(line: &str) -> Option<BlobFile> {
         let field = |name| line.split_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
         let garbage_bytes = field("garbage_blob_bytes:")?;
@@ -50,8 +51,8 @@ impl LedgerDb {
             if count == 0 {
                 return Ok(false);
             }
-            // RocksDB collects the oldest `floor(cutoff * files.len())` files. Adding 0.01 keeps a floating-point error
-            // from making that one less than `count`.
+            // RocksDB collects the oldest `floor(cutoff * files.len())` files, which should be `count` files. Without
+            // the extra 0.01, floating-point rounding could give `count - 1`.
             let cutoff = ((count as f64 + 0.01) / files.len() as f64).min(1.0).to_string();
             let collect = |is_on| {
                 [

@@ -14,8 +14,8 @@ const ENTRY_OVERHEAD_BYTES: u64 = 16;
 const SNAPSHOT_WAIT: Duration = Duration::from_millis(100);
 
 impl LedgerDb {
-    /// Whether the tables that a compaction of this column family would write fit in `room`. `pruned_at` is a RocksDB
-    /// sequence number taken after pruning made its deletions.
+    /// Whether there is enough free disk space (`room`) for the SST files that compacting this column family would
+    /// write. `pruned_at` is a RocksDB sequence number taken after pruning made its deletions.
     pub(super) fn live_tables_fit(
         &self,
         (name, shape): Family,

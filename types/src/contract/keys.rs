@@ -1,4 +1,7 @@
-//! A contract's keys. They start with `@/`, which no plain op may write, and share the slot of the contract's balance.
+//! The state keys under which a contract is stored.
+//!
+//! All of them start with `@/`. Ordinary operations such as `Put` may not write keys with that prefix. The keys map to
+//! the same hash slot as the contract's balance, so one shard holds the whole contract.
 
 use crate::account::Account;
 use crate::transaction::Key;
@@ -8,7 +11,7 @@ const CODE: &[u8] = b"@/code/";
 const DATA: &[u8] = b"@/data/";
 const EVENTS: &[u8] = b"@/events/";
 const RESULT: &[u8] = b"@/result/";
-/// The kinds of keys that a lock on the descriptor covers.
+/// A lock on a contract's descriptor key also covers the contract's keys with these prefixes.
 const GUARDED: [&[u8]; 3] = [CODE, DATA, EVENTS];
 
 fn key(kind: &[u8], contract: &Account, rest: &[&[u8]]) -> Key {
@@ -45,7 +48,8 @@ pub fn result_owner(key: &[u8]) -> Option<Account> {
     str::from_utf8(key.strip_prefix(RESULT)?.strip_prefix(b"{")?.strip_suffix(b"}")?).ok()?.parse().ok()
 }
 
-/// Splits a key with the prefix `kind` into its contract and the remainder. The address must be in canonical form.
+/// Parses a key of the form `<kind>{<address>}<rest>` into the contract's account and `rest`. Returns `None` if the key
+/// has another form or the address is not written canonically.
 fn split<'a>(kind: &[u8], key: &'a Key) -> Option<(Account, &'a [u8])> {
     let tagged = key.0.strip_prefix(kind)?.strip_prefix(b"{")?;
     let (address, rest) = tagged.split_at_checked(tagged.iter().position(|byte| *byte == b'}')?)?;
@@ -64,14 +68,16 @@ pub(crate) fn state_owner(key: &Key) -> Option<Account> {
     data.or_else(|| split(EVENTS, key).filter(|(_, rest)| rest.is_empty())).map(|(contract, _)| contract)
 }
 
-/// For a key of a contract's code, storage or event count, the descriptor key whose lock covers it.
+/// If `key` holds a contract's code, storage or event count, returns that contract's descriptor key. A lock on the
+/// descriptor key also covers `key`.
 pub fn descriptor_key_of(key: &Key) -> Option<Key> {
     let rest = GUARDED.iter().find_map(|kind| key.0.strip_prefix(*kind))?;
     let end = rest.iter().position(|byte| *byte == b'}')?;
     Some(Key([DESCRIPTOR, rest.get(..=end)?].concat()))
 }
 
-/// The key prefixes that a lock on `descriptor` covers. Empty if that is not a descriptor key.
+/// Returns the key prefixes of a contract's code, storage and event count. A lock on the contract's descriptor key also
+/// covers the keys under these prefixes. Returns nothing if `descriptor` is not a descriptor key.
 pub fn guarded_prefixes(descriptor: &Key) -> impl Iterator<Item = Key> {
     let tag = descriptor.0.strip_prefix(DESCRIPTOR);
     tag.into_iter().flat_map(|tag| GUARDED.map(|kind| Key([kind, tag].concat())))

@@ -41,7 +41,7 @@ impl Genesis {
         let has_valid_count = (1..=MAX_VALIDATORS).contains(&count);
         let wrong_count =
             (!has_valid_count).then(|| ("validators".into(), GenesisError::ValidatorCount(count)));
-        // The bound keeps the pairwise comparison cheap for any input.
+        // Checking for duplicates takes quadratic time, so examine at most `MAX_VALIDATORS` entries.
         let all = || self.validators.iter().take(MAX_VALIDATORS).enumerate();
         let names = all().filter(|(_, entry)| entry.name.len() > MAX_NAME_BYTES).map(|(index, entry)| {
             (format!("validators[{index}].name"), GenesisError::Name(entry.name.clone()))

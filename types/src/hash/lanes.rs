@@ -12,7 +12,7 @@ const BLOCK: usize = 64;
 /// The number of 32-bit words in a block.
 const WORDS: usize = 16;
 
-/// The round constants (section 4.2.2).
+/// The SHA-256 round constants (FIPS 180-4, section 4.2.2).
 const ROUNDS: [[u32; WORDS]; 4] = [
     [
         0x428a_2f98,
@@ -147,7 +147,8 @@ fn blocks_of(text: &[u8]) -> usize {
     (text.len() + 8) / BLOCK + 1
 }
 
-/// Block `number` of `text`, padded as in section 5.1.1. The result is meaningless beyond the last block.
+/// Pads `text` (FIPS 180-4, section 5.1.1) and returns the 64-byte block at index `number`. The result is meaningless
+/// if `number` is past the last block.
 fn block(text: &[u8], number: usize) -> [u8; BLOCK] {
     let (from, mut block) = (number * BLOCK, [0; BLOCK]);
     let rest = text.get(from..).unwrap_or_default();
@@ -207,7 +208,7 @@ macro_rules! for_each_word {
     };
 }
 
-/// Runs the compression function (section 6.2.2) in every lane.
+/// Runs the SHA-256 compression function (FIPS 180-4, section 6.2.2) in every SIMD lane.
 #[inline(always)]
 fn compress<S: Simd>(simd: S, state: &mut [S::u32s; 8], block: &[[u32; MAX_LANES]; WORDS]) {
     let mut words = [simd.splat_u32s(0); WORDS];

@@ -20,7 +20,7 @@ fn of_size(n: usize, faults: FaultModel) -> Committee {
     Committee::new((0..n).map(key).collect(), faults)
 }
 
-/// Four members with the seeds 1 to 4; a quorum is 3.
+/// A committee of four members, whose keys come from the seeds 1 to 4. Three members form a quorum.
 fn four() -> Committee {
     Committee::new((1..=4).map(|byte| secret(byte).public()).collect(), FaultModel::Byzantine)
 }

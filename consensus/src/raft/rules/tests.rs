@@ -76,7 +76,7 @@ proptest! {
         let (mut ballot, mut given) = (Ballot::default(), BTreeMap::new());
         for (term, candidate, its_term, its_height) in requests {
             let candidate = ValidatorIndex(candidate);
-            // Like the engine, enter a later term with no vote cast before considering the request.
+            // If the request has a later term, first adopt that term and clear the vote, as the engine does.
             if term > ballot.term {
                 ballot = Ballot { term, vote: None };
             }
