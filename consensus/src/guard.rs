@@ -46,7 +46,7 @@ pub enum Refusal {
     /// The statement names another chain.
     #[error("it is for another chain")]
     OtherChain,
-    /// The bytes are not a statement that validators make.
+    /// The bytes do not parse as any kind of statement that a validator signs.
     #[error("it is not a validator's statement")]
     Unknown,
     /// The key has signed in a later epoch of the group.
@@ -103,7 +103,8 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Restores a guard from the latest of its [changes](Guard::take_changes) for each key and group.
+    /// Restores a guard from storage. For each key and group, `stored` holds the signing history that
+    /// [`Guard::take_changes`] returned most recently.
     ///
     /// # Errors
     /// If a stored state does not decode.
@@ -123,7 +124,8 @@ impl Guard {
         Guard { planted: Planted::one(fault), ..self }
     }
 
-    /// Allows a request and remembers its statement. The caller has checked that the signer holds the key.
+    /// Checks that the requested statement is safe to sign, and adds it to the signing history. The caller must have
+    /// checked that the signer holds the key.
     ///
     /// # Errors
     /// The reason to refuse it. The guard is then unchanged.
@@ -152,7 +154,8 @@ impl Guard {
         Ok(())
     }
 
-    /// The encoded state of each key and group that has changed since the last call.
+    /// Returns the signing histories that have changed since the last call, encoded for storage. There is one history
+    /// per key and group.
     pub fn take_changes(&mut self) -> Vec<((PublicKey, GroupId), Vec<u8>)> {
         let changed = std::mem::take(&mut self.changed).into_iter();
         let stored = changed.filter(|_| !self.planted.is(PlantedFault::StoresNothing));

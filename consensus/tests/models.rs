@@ -1,9 +1,10 @@
 //! Exhaustive model checking of the safety rules. Each model calls an engine's production `rules.rs` and leaves all
 //! other choices to an adversary. Unlike a simulation, it visits every state, but only for a few members and rounds.
 //!
-//! To show that a model can detect bugs, it also runs with each rule broken in turn, and must then find a fork. The
-//! engines' models also check the poll rule of strict reads ([`polls`]), and must find a stale read when that rule is
-//! broken.
+//! To show that a model can detect bugs, it also runs with each rule broken in turn, and must then find a fork.
+//!
+//! The engines' models also check strict reads, in which a reader polls a quorum to learn which height to wait for
+//! ([`polls`]). When the rule for these polls is broken, the model must find a stale read.
 //!
 //! ```sh
 //! cargo test -p witan-consensus --test all models -- --nocapture             # prints how many states there are
@@ -27,7 +28,7 @@ use std::hash::Hash;
 /// Name of the property that must hold in every model.
 pub const AGREEMENT: &str = "no two conflicting blocks are final";
 
-/// Whether to explore the larger setting, which takes minutes.
+/// Whether to check larger instances of the models, which takes minutes.
 pub fn is_soak() -> bool {
     std::env::var_os("WITAN_MODEL_SOAK").is_some()
 }

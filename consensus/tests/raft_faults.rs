@@ -100,7 +100,8 @@ fn an_entry_forgotten_in_a_crash_forks() {
         stage.restart(1);
         stage.elect(2, &[1]);
         stage.append(2, &[1, 2]);
-        // If member 1 still has the block, it has refused to vote for member 2, and only member 1 can win.
+        // If member 1 kept the block through the crash, it refused to vote for member 2 above. In that case, only
+        // member 1 can win an election.
         stage.elect(1, &[2]);
         stage.append(1, &[1, 2]);
         assert!(!stage.decided(1).is_empty());

@@ -1,18 +1,22 @@
-//! Twins tests: every schedule of a few rounds with one duplicated validator. Only mutants may fork the chain.
+//! Twins tests, in which one validator runs as two instances with the same key. The tests try every sequence of network
+//! partitions over a few rounds. The chain may fork only if a deliberate bug is enabled.
 
 use crate::common::stage::Staged;
 use crate::common::twins::{Partings, Schedules, play_all};
 use witan_consensus::hotstuff::{self, HotStuff};
 use witan_consensus::pbft::{self, Pbft};
 
-/// Message delays in a HotStuff round before its timeouts: the proposal, the votes and the order votes.
+/// The number of message delays in a HotStuff round: one each for the proposal, the votes and the order votes. The
+/// tests fire the round timers after these delays.
 const ROUND: usize = 3;
 
-/// Three views of PBFT, each with four delivery rounds: the `NewView`, pre-prepares, prepares and commit votes.
+/// Schedules that run three whole PBFT views. Each view takes four message delays, one each for the `NewView`, the
+/// pre-prepares, the prepares and the commit votes.
 const WHOLE_VIEWS: Schedules<'_> = Schedules { waves: &[4; 3], after: 1, partings: Partings::All };
 
-/// Four phases of PBFT, the first two shorter than a view. The first ends with commit votes in flight, and the second
-/// delivers only some of those votes. A single member may thus decide a block, which later views must preserve.
+/// PBFT schedules with four successive network partitions, of which the first two last less than a view. The first
+/// partition ends with commit votes in flight, and the second lets only some of those votes through. A single member
+/// may thus decide a block, which later views must preserve.
 const VIEWS_CUT_SHORT: Schedules<'_> =
     Schedules { waves: &[2, 1, 4, 4], after: 0, partings: Partings::OfTwins };
 

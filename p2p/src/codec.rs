@@ -1,5 +1,7 @@
-//! Length-prefixed bytes: the frames of a validator link, and the request-response codec. Every length a peer
-//! claims is checked against its bound before a byte of it is read, and memory grows only as bytes arrive.
+//! The encoding of length-prefixed messages: requests, responses, and the frames that validators exchange.
+//!
+//! A reader checks the declared length against the size limit before it reads the message body. Its buffer grows only
+//! as the body arrives.
 
 use futures::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use libp2p::StreamProtocol;
@@ -26,7 +28,7 @@ pub(crate) fn length_prefix(length: usize, bound: usize) -> io::Result<[u8; LENG
     }
 }
 
-/// Reads one message of at most `bound` bytes. [`io::ErrorKind::InvalidData`] means that the peer claimed more.
+/// Reads one message. Fails with [`io::ErrorKind::InvalidData`] if its length prefix exceeds `bound` bytes.
 pub(crate) async fn read_message<T>(io: &mut T, bound: usize) -> io::Result<Vec<u8>>
 where
     T: AsyncRead + Unpin + Send,
@@ -60,8 +62,8 @@ fn too_large(length: usize, bound: usize) -> io::Error {
     )
 }
 
-/// A request, or a marker that its length prefix exceeded [`MAX_REQUEST_BYTES`]. The marker is not an error, because
-/// libp2p emits no event when reading a request fails.
+/// A request, or a marker that its length prefix exceeded [`MAX_REQUEST_BYTES`]. If the codec returned an error instead
+/// of the marker, libp2p would emit no event, and this node could not penalize the sender.
 #[derive(Debug)]
 pub(crate) enum Request {
     Bytes(Vec<u8>),

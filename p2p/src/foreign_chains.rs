@@ -8,8 +8,8 @@ use witan_types::{ChainId, NodeId};
 
 /// Maximum number of entries. Beyond it, the least recently seen node is evicted.
 const MAX_OTHERS: usize = 64;
-/// How long a node stays listed after it was last seen. This exceeds the default ban, so that a banned node stays
-/// listed until it can reconnect.
+/// How long a node stays listed after it was last seen. This is longer than the default ban duration, so that a banned
+/// node stays listed until it can reconnect.
 const RETENTION: Duration = Duration::from_secs(90);
 
 /// A node of another chain, or of another version of the protocol.

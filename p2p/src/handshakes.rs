@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use witan_types::NodeId;
 
-/// The reason why a dial that reached a running node gave no lasting connection.
+/// The reason why a connection attempt failed even though it reached a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum HandshakeFailure {
     /// The peer closed the connection at once: it does not list this node, has banned it, or is at a connection limit.
     Refused,
-    /// Another node answered. This is the dialed address with that node's ID.
+    /// The node that answered has an unexpected ID. The value holds that ID, and the host and port that were dialed.
     OtherNode(PeerAddress),
 }
 

@@ -65,7 +65,7 @@ impl Behaviour {
         self.actions.push_back(ToSwarm::NotifyHandler { peer_id, handler, event: HandlerCommand::Open });
     }
 
-    /// Replaces the set of link partners, and updates the handlers of existing connections.
+    /// Sets the peers that may use the validators' stream protocol, and updates the handlers of existing connections.
     pub(crate) fn set_partners(&mut self, partners: BTreeSet<PeerId>) {
         for (connection, peer) in &self.connections {
             let allow = partners.contains(peer);

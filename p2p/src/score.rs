@@ -14,7 +14,7 @@ const MAX_SCORED: usize = 4096;
 /// A kind of peer misbehaviour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Misbehaviour {
-    /// Bytes that don't decode, or decode to something its sender should know is invalid.
+    /// A message that does not decode, or that its sender should know is invalid.
     Malformed,
     /// A signature, seal or proof that doesn't verify.
     Forged,

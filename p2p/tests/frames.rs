@@ -116,8 +116,8 @@ async fn frames_to_and_from_a_non_validator_are_refused() {
     nodes[0].connected(id(5)).await;
     assert!(stranger.send(&nodes[0], Priority::Vote, "let me vote"));
     assert!(!nodes[0].send(&stranger, Priority::Vote, "no link with you"));
-    // A non-validator may still send requests. Their round trips are also a delay: had node 1 accepted the
-    // non-validator's frame, it would have reported it by then.
+    // A non-validator may still send requests. These round trips also give the frame that it sent above time to arrive,
+    // so that the test would notice if node 1 had accepted that frame.
     for round in 0..3 {
         stranger.network.request(id(1), round, b"still here?".to_vec());
         let (_, token, _) = nodes[0].request().await;

@@ -263,7 +263,8 @@ impl LedgerStore {
         T::decode(bytes).map_err(|error| self.instance.undecodable(what, &error))
     }
 
-    /// Passes an error to the failure handler, which by default exits. Used by reads that cannot return an error.
+    /// Unwraps the result of a read that has no way to return an error to its caller. An error goes to the failure
+    /// handler instead, which by default exits the process.
     fn or_report<T: Default>(&self, result: Result<T, StorageError>) -> T {
         result.unwrap_or_else(|error| {
             (self.on_failure)(error);

@@ -22,9 +22,9 @@ use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, Height, Wire};
 
-/// The start of every version's tag.
+/// The prefix that the format tags of all snapshot versions share.
 const TAG_PREFIX: &[u8] = b"witan-snapshot-";
-/// The tag of this version.
+/// The format tag that this release writes at the start of a snapshot file.
 const TAG: &[u8; 17] = b"witan-snapshot-1\n";
 const FRAME_HEADER_BYTES: u64 = 8;
 
@@ -33,7 +33,7 @@ const FRAME_HEADER_BYTES: u64 = 8;
 pub struct Manifest {
     /// The chain that the snapshot belongs to.
     pub chain: ChainId,
-    /// The groups in ascending order, with the heights of their states.
+    /// The groups in the snapshot, in ascending order, each with the height at which its state was captured.
     #[borsh(deserialize_with = "bounded::<MAX_GROUP_IDS, _, _>")]
     pub groups: Vec<(GroupId, Height)>,
 }
@@ -137,7 +137,8 @@ impl SnapshotReader {
         self.frame()
     }
 
-    /// The offset after the last frame read, and the length of the file. For a pipe, both values are the offset.
+    /// Returns the offset just past the last frame read, and the file's length. A pipe has no known length, so the
+    /// offset is returned in its place.
     pub fn position(&self) -> (u64, u64) {
         (self.offset, self.length.unwrap_or(self.offset))
     }
@@ -251,7 +252,8 @@ impl SnapshotWriter {
     }
 }
 
-/// Writes a file through `write`, under a temporary name until it is complete and durable. Returns its length.
+/// Creates a snapshot file whose parts are appended by the `write` callback, and returns the file's length. The file
+/// has a temporary name until it is complete and durable.
 ///
 /// # Errors
 /// If `write` or the disk fails. The temporary file is then deleted, and an existing file at `path` is unchanged.

@@ -26,7 +26,8 @@ const DELETION_WAIT_MICROS: u64 = 5_000_000;
 type Room<'a> = &'a dyn Fn() -> Result<u64, StorageError>;
 
 impl Storage {
-    /// Flushes and compacts the consensus log, which frees its write-ahead log and its deleted records.
+    /// Flushes and compacts the RocksDB database that stores the consensus log. This frees the disk space taken by
+    /// deleted records and by RocksDB's own write-ahead log.
     ///
     /// # Errors
     /// If the disk fails.
@@ -50,7 +51,7 @@ impl LedgerDb {
         Ok(files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum())
     }
 
-    /// The bytes of the table and blob files. Reading it does no I/O.
+    /// The total size of RocksDB's table and blob files, in bytes. This call does no I/O.
     pub fn file_bytes(&self) -> u64 {
         families::FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum()
     }
@@ -124,12 +125,14 @@ impl LedgerDb {
                 break;
             }
         }
-        // The library hides compaction errors. Probe with an empty write, which fails after any I/O error.
+        // RocksDB's compaction call returns no error. After any I/O error, however, all writes fail, so an empty write
+        // reveals whether a compaction failed.
         self.instance.write(rocksdb::WriteBatch::new(), true)?;
         Ok(left.is_empty())
     }
 
-    /// Waits for the background jobs, which delete their input files only after they have reported completion.
+    /// Waits until RocksDB's background jobs have ended. A compaction reports completion before it deletes its input
+    /// files, so their disk space may not be free until then.
     fn await_deletions(&self) {
         let mut options = rocksdb::WaitForCompactOptions::default();
         options.set_timeout(DELETION_WAIT_MICROS);

@@ -10,7 +10,8 @@ use witan_storage::LogBatch;
 use witan_types::Epoch;
 
 const EPOCH: Epoch = Epoch(1);
-/// Flushing this many overlapping tombstones at once takes over 500 MB.
+/// Each log truncation writes a RocksDB range tombstone. If this many tombstones overlap, flushing them at once takes
+/// over 500 MB of memory.
 const TRUNCATIONS: u64 = 3_000;
 const MAX_PEAK_KIB: u64 = 100 * 1024;
 const IN_CHILD: &str = "WITAN_TEST_IN_CHILD";

@@ -28,7 +28,7 @@ pub const MAX_TRANSACTION_BYTES: usize = 128 * 1024;
 /// The longest TTL of a key: 3,650 days, in milliseconds.
 pub const MAX_TTL_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
 const SIGNATURE_BYTES: usize = 64;
-/// The size of the prefix and domain that precede a transaction in its signing bytes.
+/// The size of the domain separation prefix that precedes the encoded transaction in the bytes to sign.
 const SIGNING_DOMAIN_BYTES: usize = 53;
 
 /// A state key: 1 to 256 bytes.
@@ -88,7 +88,7 @@ pub enum Check {
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
         value: Vec<u8>,
     },
-    /// The key was last written at exactly this version; 0 stands for absent.
+    /// The key's current version is exactly `version`. An absent key has version 0.
     Version {
         /// The key.
         key: Key,
@@ -196,15 +196,16 @@ pub enum Op {
         /// Its lifetime from the time of the block that writes it: 1 to [`MAX_TTL_MS`] milliseconds.
         ttl_ms: u64,
     },
-    /// Gives an expiring key a new lifetime, and keeps its value and version. It fails on any other key.
+    /// Gives an expiring key a new lifetime, and keeps its value and version. The op fails if the key is absent or
+    /// permanent.
     Renew {
         /// The key.
         key: Key,
         /// Its lifetime from the time of the block that renews it: 1 to [`MAX_TTL_MS`] milliseconds.
         ttl_ms: u64,
     },
-    /// Like `Add`, but fails unless the result is within `min..=max`. Unlike an `Add` guarded by a [`Check`], this op
-    /// allows concurrent adds to the key.
+    /// Like `Add`, but fails unless the result is within `min..=max`. A [`Check`] on the key could enforce the same
+    /// bounds, but would prevent other transactions from adding to the key concurrently.
     AddBounded {
         /// The key.
         key: Key,
@@ -215,9 +216,9 @@ pub enum Op {
         /// The highest permitted result.
         max: i128,
     },
-    /// Creates a contract at the [`contract::address`] of the signer and the salt, and runs its `_init`.
+    /// Creates a contract and runs its `_init`. [`contract::address`] derives its address from the signer and `salt`.
     Deploy {
-        /// Distinguishes the signer's contracts.
+        /// An input to the contract's address, so that one signer can deploy several contracts.
         salt: u64,
         /// The WebAssembly module.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_CODE_BYTES, _>")]
@@ -270,7 +271,8 @@ pub enum Op {
         /// Its new value.
         value: ForcedValue,
     },
-    /// Sets a contract's code and admin without running the code. Only a devnet's forcing account may sign.
+    /// Sets a contract's code and admin without running the code. The signer must be the `forcing_account` named in a
+    /// devnet's genesis.
     ForceContract {
         /// The contract, which need not exist.
         contract: Account,
@@ -356,7 +358,7 @@ pub enum TransactionError {
     /// An approval is combined with checks or other ops.
     #[error("an approve op must be the only op of its transaction, with no checks")]
     ApproveAlone,
-    /// A write under another account or to a balance, or any use of a reserved key.
+    /// The transaction uses a reserved key, writes a key that another account owns, or writes a balance directly.
     #[error("the signer is not allowed to use key {0:?} in this way")]
     ForbiddenKey(Key),
     /// A TTL of zero, or above [`MAX_TTL_MS`].
@@ -385,7 +387,7 @@ pub enum TransactionError {
     /// A forced write is combined with checks or other kinds of ops.
     #[error("a transaction with a forced write must have no other kind of op, and no checks")]
     ForceAlone,
-    /// A forced list without items.
+    /// An `Op::Force` sets a key to an empty list.
     #[error("a list needs at least one item")]
     EmptyList,
 }
@@ -431,7 +433,8 @@ impl Transaction {
         }
     }
 
-    /// The approved action, if the transaction consists of a single approval of an action.
+    /// The action (a change to validators, engines or permissions) that this transaction approves. Returns `None`
+    /// unless that approval is the transaction's only content.
     pub fn action(&self) -> Option<&crate::Action> {
         match &self.approves()?.kind {
             crate::ChangeKind::Action(action) => Some(action),
@@ -441,7 +444,7 @@ impl Transaction {
 
     /// The oldest protocol version that supports all of the transaction's checks and ops.
     pub fn protocol(&self) -> u32 {
-        // No wildcards: a new op or check must not compile without a version.
+        // The matches have no wildcard arm, so that a new op or check fails to compile until it is given a version.
         let of_op = |op: &Op| match op {
             Op::Put { .. } | Op::Delete { .. } | Op::Append { .. } | Op::Add { .. } => FIRST_PROTOCOL,
             Op::Transfer { .. } | Op::Get { .. } | Op::Approve { .. } => FIRST_PROTOCOL,
@@ -489,7 +492,7 @@ impl Transaction {
         force::check_alone(self)?;
         self.checks.iter().try_for_each(check_condition)?;
         self.ops.iter().try_for_each(|op| self.check_op(op))?;
-        // Decoding enforces this limit on a standalone transaction, but not on one inside a payload.
+        // Decoding checks the size of a standalone transaction, but not of a transaction inside a block's payload.
         match signed_size {
             0..=MAX_TRANSACTION_BYTES => Ok(()),
             size => Err(TransactionError::TooLarge(size)),

@@ -1,4 +1,4 @@
-//! The guard's mutants.
+//! Deliberate bugs in the remote signer's double-sign guard, for mutation tests.
 
 /// A rule of the guard that a test has disabled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -11,7 +11,7 @@ pub enum PlantedFault {
     SignsAnyTransaction,
     /// A statement of an earlier epoch is signed, which resets the signing history.
     SignsOldEpoch,
-    /// No change reaches the disk.
+    /// Changes to the signing history are never written to disk.
     StoresNothing,
     /// Two different execution results are signed for one height.
     SealsTwice,
@@ -25,13 +25,13 @@ pub enum PlantedFault {
     OrdersTwice,
     /// HotStuff: an order vote after a timeout.
     OrdersAfterTimeout,
-    /// HotStuff: a timeout that reports a QC below the lock set by an order vote.
+    /// HotStuff: the guard forgets the lock that an order vote sets, so a later timeout can report a lower QC.
     IgnoresOrderLock,
-    /// HotStuff: a timeout that reports a QC below the lock set by a vote.
+    /// HotStuff: the guard forgets the lock that a vote sets, so a later timeout can report a lower QC.
     IgnoresVoteLock,
-    /// PBFT: two blocks prepared or committed at a height in a view.
+    /// PBFT: prepares or commit votes are signed for two different blocks with the same view and height.
     VotesTwiceAtHeight,
-    /// PBFT: a vote in a view that was left.
+    /// PBFT: a vote is signed for a view that the validator has already left.
     VotesInOldView,
     /// PBFT: a vote at a height too old for the guard to remember.
     VotesBelowWindow,

@@ -26,7 +26,8 @@ pub enum Message {
     OrderVote(Vote),
     /// The sender has timed out and no longer votes in the round.
     Timeout(Timeout),
-    /// Certificates for a lagging member, or newly formed by a collector.
+    /// Certificates that help a lagging member catch up, or that the sender has just formed from the votes it
+    /// collected.
     Certificates(Certificates),
     /// The sender's progress, sent at startup and when it may be lagging. Peers that are ahead reply with certificates.
     Hello(Hello),
@@ -34,8 +35,8 @@ pub enum Message {
     Fetch(Fetch),
     /// The reply to a fetch: the requested block and its ancestors.
     Blocks(Blocks),
-    /// The reply to a fetch if the sender does not hold the requested block. The sender's engine has dropped all blocks
-    /// up to the given height.
+    /// The reply to a fetch when the replying member does not hold the requested block. That member's engine has
+    /// dropped all blocks up to the given height.
     Gone(Height),
 }
 

@@ -1,4 +1,4 @@
-//! Mutants of Paxos, which prove that the tests detect such bugs.
+//! Deliberate bugs in Paxos. Mutation tests enable each bug to show that it is detected.
 
 use crate::replication;
 
@@ -7,16 +7,16 @@ use crate::replication;
 pub enum PlantedFault {
     /// A new leader ignores the blocks that others report.
     IgnoresReports,
-    /// A new leader recovers the block with the lowest ballot.
+    /// A new leader re-proposes the reported block with the lowest ballot instead of the highest.
     LowestBallotWins,
-    /// A new leader recovers a block whatever its parent is.
+    /// A new leader re-proposes a reported block even if it does not extend the block at the previous height.
     IgnoresParents,
     /// A candidate leads with one promise too few.
     TooFewPromises,
-    /// A promise counts before the last page of its accepted blocks has arrived.
+    /// A candidate counts an acceptor's promise before it has received all pages of that acceptor's accepted blocks.
     FirstPageSuffices,
     /// An acceptor promises although it has dropped blocks that the candidate lacks.
     ReportsPastTruncation,
-    /// A mutant of phase two.
+    /// A deliberate bug in phase two of Paxos, which replicates blocks.
     Replication(replication::PlantedFault),
 }

@@ -8,7 +8,7 @@
 //! ```text
 //! candidate   Probe      changes no state; a member that hears a leader ignores it
 //! acceptor    Support
-//! candidate   Prepare    a new ballot, for all heights above its chosen one
+//! candidate   Prepare    a new ballot, for all heights above the candidate's last chosen block
 //! acceptor    Promise    the blocks accepted at those heights with their ballots, in pages
 //! ```
 //!
@@ -187,7 +187,7 @@ impl WriteAheadRules for Paxos {
 }
 
 impl Paxos {
-    /// Like [`Engine::open`], with a mutant that the tests must catch.
+    /// Like [`Engine::open`], but enables a deliberate bug for mutation tests.
     #[cfg(any(test, feature = "planted-faults"))]
     pub fn open_with_fault(
         setup: Setup,

@@ -17,7 +17,7 @@ pub struct Ballot {
 }
 
 impl Ballot {
-    /// A ballot of `leader` above this one.
+    /// Returns a ballot that is higher than `self` and owned by `leader`.
     pub fn next(self, leader: ValidatorIndex) -> Ballot {
         Ballot { round: self.round.saturating_add(1), leader }
     }

@@ -88,7 +88,7 @@
 //! | `view_change.rs`, `window.rs` | leaving and entering views; the voting window and the report that covers it |
 //! | `pacemaker.rs`, `turns.rs` | leader rotation and timers; time limits on a leader's turn |
 //! | `collection.rs` | the recipients of votes and certificates, and which votes are still needed |
-//! | `rivals.rs` | exposing a leader with two proposals although votes are collected |
+//! | `rivals.rs` | detecting an equivocating leader in a large group, where only the leader receives votes |
 //! | `signing.rs` | statements that wait for a remote signer |
 //! | `sync.rs` | catching up and retransmission |
 //! | `faults.rs` | mutants of the rules, which the tests must catch |
@@ -147,8 +147,8 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// An old view-change or new-view record prevents log truncation, so it is copied to the end of the log. The copy is
-/// made once it would let truncation advance by more than this many records.
+/// The latest view-change and new-view records must be kept, so the log cannot be truncated past them. Once such a
+/// record holds back truncation by more than this many records, it is copied to the end of the log.
 const REWRITE_AFTER: Seq = 512;
 
 /// A buffered proposal, kept until its height is decided or its view ends.
@@ -157,7 +157,7 @@ struct BufferedProposal {
     view: View,
     id: BlockId,
     block: Arc<Block>,
-    /// The leader's signature on its prepare.
+    /// The leader's signature. A proposal also serves as the leader's prepare vote, so it is signed as a prepare.
     signature: Signature,
     validation_requested: bool,
     verdict: Option<Verdict>,
@@ -180,7 +180,8 @@ pub struct Pbft {
     window: Window,
     next_seq: Seq,
     promises: Promises,
-    /// This member's own messages, each with the log record that must be durable before the message is counted.
+    /// This member's own messages that do not count towards a quorum yet. Each message counts once the log record with
+    /// the given sequence number is durable.
     own: VecDeque<(Seq, Message)>,
     blanks: Blanks<signing::StatementId>,
     tree: Tree,
@@ -203,7 +204,7 @@ pub struct Pbft {
     proposals: Proposals,
     fanout: Fanout,
     backoff: Backoff,
-    /// The last view change of each member.
+    /// The latest view-change message from each member.
     view_changes: BTreeMap<ValidatorIndex, ViewChange>,
     /// The number of view changes that this member has requested since the last decision.
     failures: u64,
@@ -411,7 +412,8 @@ impl Pbft {
         (engine, outputs)
     }
 
-    /// Replays the consensus log. The restored votes and view change are already durable, so they are counted at once.
+    /// Replays the consensus log. This member's restored votes and view-change request are already durable, so they
+    /// count towards their quorums immediately.
     fn restore(&mut self, records: Vec<(Seq, Record)>) {
         for (seq, record) in records {
             if let Record::Block(block) = &record {
@@ -497,7 +499,8 @@ impl Pbft {
         certificate.finality != Finality::Base || certificate.header.id() == self.base
     }
 
-    /// Records the certificate's block as `target`, the block to decide up to, unless a higher final block is known.
+    /// Handles a certificate that proves a block final. That block becomes the `target` that this member will decide,
+    /// unless a higher final block is already known.
     fn on_final(&mut self, certificate: FinalCertificate) {
         if self.matches_base(&certificate) {
             let (block, holders) = (certificate.point(), certificate.holders());
@@ -594,7 +597,8 @@ impl Pbft {
         self.out.truncate = self.promises.view_records().chain([oldest]).min();
     }
 
-    /// Logs `record` and sends `message`. Once the record is durable, `counted` is added to this member's own tally.
+    /// Logs `record` and sends `message`. `counted` is this member's own vote or view change, which counts towards a
+    /// quorum only once the record is durable.
     fn persist_and_send(&mut self, record: Record, message: Message, counted: Message) -> Seq {
         let seq = self.write(record);
         self.queue_for_signer(seq, &counted);

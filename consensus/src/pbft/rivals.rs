@@ -16,7 +16,8 @@ use witan_types::{Height, ValidatorIndex};
 /// proposal stalls until its resend timer fires, so it may forward that proposal many heights late.
 const KEPT_HEIGHTS: Height = 256;
 
-/// The leaders' signed prepares for their own proposals, kept to detect equivocation. Used only in large groups.
+/// The signed prepare votes that came with the leaders' proposals. They are kept to detect an equivocating leader, and
+/// only in large groups.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Proposals {
     prepares: Votes,
@@ -30,8 +31,8 @@ impl Proposals {
         self.prepares.keep_from(decided.saturating_sub(KEPT_HEIGHTS), oldest_view);
     }
 
-    /// Returns a prepare by `proposer` that conflicts with the `decided` block. To bound the traffic, each prepare
-    /// returned for a proposer must be from a later view than the previous one.
+    /// Returns a prepare by `proposer` that conflicts with the `decided` block, for forwarding to the other members. To
+    /// bound the traffic, it returns at most one prepare per proposer and view, and never goes back to an earlier view.
     fn take_rival(&mut self, decided: Point, proposer: ValidatorIndex) -> Option<Vote> {
         let is_new = |view: View| self.exposed.get(&proposer).is_none_or(|exposed| view > *exposed);
         let mut prepares = self.prepares.at(decided.height, proposer);

@@ -1,9 +1,9 @@
 //! Time limits on a leader's turn, relative to the turns of the other leaders.
 //!
 //! Each decision restarts the progress timer, so a leader that proposes just in time could stall the group for its
-//! whole turn, in every rotation. Each member therefore measures every leader's pace and cuts the turns of one that is
-//! much slower than its peers, in the spirit of Aardvark (Clement et al., NSDI 2009). This is local policy: it only
-//! decides when a member asks for a view change, which is always safe.
+//! whole turn, in every rotation. Each member therefore measures every leader's pace. If a leader is much slower than
+//! the others, its turns are ended early, in the spirit of Aardvark (Clement et al., NSDI 2009). This is local policy:
+//! it only decides when a member asks for a view change, which is always safe.
 
 use super::pacemaker::{TURN_HEIGHTS, leader_of};
 use super::rules::View;
@@ -12,9 +12,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::{Height, ValidatorIndex};
 
-/// The total time that a member waits for decisions during any one leader's turn, in base timeouts. The limit must
-/// allow for a local network, where the block time can be long relative to the timeout. If each block takes a quarter
-/// of the base timeout, a turn of 32 heights takes eight base timeouts.
+/// The limit on the total time that a member waits for decisions during one leader's turn, as a multiple of the base
+/// timeout. An honest leader must stay within the limit even on a local network, where the block time can be a large
+/// fraction of the timeout. For example, if each block takes a quarter of the base timeout, a turn of 32 heights takes
+/// eight base timeouts.
 const TURN_TIMEOUTS: u32 = 10;
 /// A leader is slow if its average turn exceeds both the base timeout and this percentage of the (f + 1)-th slowest
 /// leader's turn ([`Turns::reference`]).
@@ -23,8 +24,9 @@ const SLOW_PERCENT: u32 = 150;
 const LIMIT_PERCENT: u32 = 125;
 /// The minimum time limit of a slow leader's turn, in percent of the base timeout.
 const MIN_LIMIT_PERCENT: u32 = 25;
-/// A member joins a peer's view change against a slow leader early, because members measure slightly different times.
-/// To decide whether to join, it scales both the slowness threshold and the turn's time limit to this percentage.
+/// Members measure slightly different times, so one member may give up on a slow leader just before the others would.
+/// When a peer requests a view change, this member therefore judges the leader more strictly: it lowers both the
+/// slowness threshold and the turn's time limit to this percentage.
 const FOLLOW_PERCENT: u32 = 80;
 /// Each time a leader's turn is measured, the weight of its earlier turns is scaled to this percentage.
 const DECAY_PERCENT: u32 = 75;
@@ -33,7 +35,8 @@ fn percent(time: Duration, percent: u32) -> Duration {
     time.saturating_mul(percent) / 100
 }
 
-/// Exponentially weighted sums over one leader's turns.
+/// One leader's speed: the time waited and the heights decided, each summed over the leader's turns. Older turns have
+/// exponentially less weight.
 #[derive(Clone, Copy, Debug, Default)]
 struct Pace {
     waited: Duration,
@@ -67,8 +70,8 @@ struct Turn {
     waited: Duration,
     /// The waiting time at which the turn is cut short. Set only if the leader is slow.
     limit: Option<Duration>,
-    /// Once `waited` reaches this value, one peer's view-change request is enough for this member to join. Set only if
-    /// the leader is slow or nearly so.
+    /// Once `waited` reaches this value, this member requests a view change as soon as any one peer does. Set only if
+    /// the leader is slow or nearly slow.
     follow_after: Option<Duration>,
 }
 
@@ -103,7 +106,7 @@ impl Turns {
         self.current = Some(Turn { view, from: decided, limit, follow_after, ..Turn::default() });
     }
 
-    /// The `limit` and `follow_after` of a turn of `leader`.
+    /// Computes `Turn::limit` and `Turn::follow_after` for a new turn, from the pace of `leader` in its earlier turns.
     fn limits(&self, setup: &Setup, leader: ValidatorIndex) -> (Option<Duration>, Option<Duration>) {
         let (Some(pace), Some(reference)) = (self.paces.get(&leader), self.reference(setup)) else {
             return (None, None);
@@ -130,7 +133,8 @@ impl Turns {
         }
     }
 
-    /// Time left until the limit that applies to every turn.
+    /// The time left before the current turn reaches `TURN_TIMEOUTS`, the limit that applies even if the leader is not
+    /// considered slow.
     pub(super) fn left(&self, setup: &Setup) -> Duration {
         let waited = self.current.map_or(Duration::ZERO, |turn| turn.waited);
         setup.base_timeout.saturating_mul(TURN_TIMEOUTS).saturating_sub(waited)

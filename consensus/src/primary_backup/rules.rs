@@ -1,5 +1,5 @@
-//! The safety predicates of primary-backup. [`View::after`] has the view service's rule, and
-//! [`crate::replication::rules`] those of replication.
+//! The safety predicates of primary-backup. The rule by which the view service picks the next view is in
+//! [`View::after`], and the rules for replicating blocks are in [`crate::replication::rules`].
 //!
 //! Sources: Lamport, Malkhi and Zhou, "Vertical Paxos and Primary-Backup Replication" (PODC 2009), and Lin, Yang, Zhang
 //! and Zhou, "PacificA: Replication in Log-Based Distributed Storage Systems" (MSR-TR-2008-25), section 2.
@@ -27,8 +27,8 @@ pub fn ballot_to_lead(view: &View, me: ValidatorIndex, promised: Ballot) -> Opti
     (view.primary == me && view.number >= promised.view).then_some(Ballot { view: view.number, attempt })
 }
 
-/// The number of members that must hold a block before it is decided: all of the view. Any one of them can therefore
-/// become the primary without asking the others.
+/// The number of members that must hold a block before it is decided, which is every member of the view. Each member
+/// therefore has all decided blocks, and can become the primary without asking the others.
 pub fn quorum(view: &View) -> usize {
     view.members.count()
 }

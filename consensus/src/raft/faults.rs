@@ -1,4 +1,4 @@
-//! Mutants of Raft's rules, which prove that the tests detect such bugs.
+//! Deliberate bugs in Raft's rules. Mutation tests enable each bug to show that it is detected.
 
 use super::rules::{self, Ballot, End, Term};
 use crate::planted::Planted;
@@ -121,7 +121,7 @@ impl SafetyRules {
         !self.0.is(PlantedFault::QuorumUnchecked)
     }
 
-    /// The next height to output as decided, given that blocks up to `emitted` have been output.
+    /// The height of the next block to report to the host as decided. The blocks up to `emitted` are already reported.
     pub(super) fn first_undecided(&self, emitted: Height, commit: Height) -> Height {
         if self.0.is(PlantedFault::DecidedAgain) && commit > emitted {
             emitted

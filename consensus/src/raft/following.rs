@@ -33,7 +33,7 @@ pub(super) struct Incoming {
     /// The log and the waiting entries match the leader's log up to this height.
     verified: Height,
     leader_commit: Height,
-    /// Whether an answer is due to the leader.
+    /// Whether this follower still has to reply to the leader's append.
     answer_due: bool,
     /// The height acknowledged in reply to the leader's previous append, or `None` if no reply was sent.
     answered: Option<Height>,

@@ -6,7 +6,7 @@ use super::rules;
 use std::collections::{BTreeMap, VecDeque};
 use witan_types::{Height, ValidatorIndex};
 
-/// The maximum number of unanswered proposals to one follower.
+/// The maximum number of unacknowledged `Accept` messages per follower.
 const MAX_UNANSWERED: usize = 8;
 
 #[derive(Clone, Debug, Default)]
@@ -19,8 +19,9 @@ struct Progress {
     unanswered: VecDeque<Height>,
     /// The last chosen height sent to the follower.
     sent_chosen: Height,
-    /// The height after which the latest retransmission started; each heartbeat clears it. When one `Accept` is lost,
-    /// the follower answers every later one with `Missing`. This field keeps the leader from retransmitting each time.
+    /// The height above which blocks were last retransmitted, or `None` if none were since the last heartbeat. When one
+    /// `Accept` is lost, the follower answers every later `Accept` with `Missing`. Remembering the height lets the
+    /// leader retransmit once, rather than once per reply.
     rewound_to: Option<Height>,
     /// Whether the follower needs blocks that the leader has discarded. Such a follower is sent no blocks until it has
     /// caught up.
@@ -60,7 +61,7 @@ impl Leader {
         rules::chosen(&accepted, self.quorum).unwrap_or(0)
     }
 
-    /// Records an answer, and returns whether the follower has advanced.
+    /// Records that `follower` has accepted the blocks up to `height`. Returns whether its accepted height has risen.
     pub(super) fn on_accepted(&mut self, follower: ValidatorIndex, height: Height) -> bool {
         let Some(progress) = self.followers.get_mut(&follower) else { return false };
         let has_advanced = progress.accepted < Some(height);
@@ -103,7 +104,8 @@ impl Leader {
         }))
     }
 
-    /// Builds the messages with each follower's unsent blocks and any new chosen height.
+    /// Builds the next messages for each follower. They carry the blocks that the follower has not been sent yet, and
+    /// the chosen height if it has advanced.
     pub(super) fn next_messages<B: Copy + Ord + Default>(
         &mut self,
         log: &Acceptor<B>,

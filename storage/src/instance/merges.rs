@@ -70,8 +70,8 @@ impl Limit {
             ("level0_file_num_compaction_trigger", trigger.to_string()),
             ("level0_slowdown_writes_trigger", (options::SLOW_AT_FILES as usize + self.excused).to_string()),
             ("level0_stop_writes_trigger", (options::STOP_AT_FILES as usize + self.excused).to_string()),
-            // Pruning frees blob files more cheaply than tables. While disk space is short, compaction may never move
-            // data out of level 0, so large values must go to blob files already at that level.
+            // Large values belong in blob files, whose space is cheaper to reclaim after pruning than that of tables.
+            // While disk space is short, data may stay in level 0 indefinitely, so level 0 must use blob files too.
             (
                 "blob_file_starting_level",
                 u8::from(shape == Shape::Sequence && self.frozen.is_none()).to_string(),

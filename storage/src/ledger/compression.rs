@@ -11,7 +11,7 @@ const SKIPPED_RECORDS: u32 = 7;
 const MORE_IN_TOKEN: u8 = 15;
 const MORE_IN_BYTE: u8 = 255;
 
-/// Compresses a block's records of one kind, which tend to be alike.
+/// Compresses a series of records of the same kind from one block. Such records tend to compress equally well.
 #[derive(Default)]
 pub(super) struct Compressor {
     table: CompressTable,

@@ -4,11 +4,12 @@
 
 use std::ops::Range;
 
-/// Records are split into fragments, and no fragment spans two blocks.
+/// RocksDB divides its write-ahead log into blocks of this size. It splits each record into fragments, so that no
+/// fragment crosses a block boundary.
 const BLOCK_BYTES: usize = 32 * 1024;
-/// A fragment's checksum (4 bytes), length (2) and kind.
+/// The size of a fragment's header: a 4-byte checksum, a 2-byte length and a 1-byte kind.
 const HEADER_BYTES: usize = 7;
-/// Kinds of fragments: a whole record, or the first, a middle or the last of several.
+/// The fragment kinds. A fragment holds either a whole record, or the first, middle or last part of a split record.
 const WHOLE: u8 = 1;
 const FIRST: u8 = 2;
 const MIDDLE: u8 = 3;
@@ -97,8 +98,8 @@ pub(super) fn end_of(log: &[u8]) -> End {
     }
 }
 
-/// The offset of the first header with one of the [`RECYCLED_KINDS`]. Like RocksDB's reader, this skips the rest of a
-/// block after any other bad fragment.
+/// The offset of the first fragment header whose kind is one of the [`RECYCLED_KINDS`]. If the search meets a fragment
+/// that is bad in another way, it skips to the next log block, as RocksDB's reader does.
 pub(super) fn recycled_header(log: &[u8]) -> Option<usize> {
     (0..log.len()).step_by(BLOCK_BYTES).find_map(|block| {
         let next = |header: &Header| header.is_intact(log).then(|| Header::read(log, header.end()))?;
@@ -141,9 +142,9 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
 /// Whether another record starts after the bad fragment at `at`. Each write is synced before the next begins, so a
 /// later record proves that the bad record is damaged rather than torn.
 ///
-/// A user's value may contain bytes that look like a record, so each candidate record must also have a plausible first
-/// sequence number. If the candidate lies inside the bad record's payload, as the fragment headers delimit it, that
-/// number must directly follow the bad record's sequence numbers.
+/// A user's value may contain bytes that look like a record. A candidate record therefore counts only if its first
+/// RocksDB sequence number is plausible. If the fragment headers place the candidate inside the bad record's payload,
+/// the candidate's first number must directly follow the bad record's last number.
 ///
 /// Any other candidate is compared with `next`, the next sequence number expected after the intact fragments. Records
 /// in between may be lost, so the candidate's number may exceed `next` by up to `candidate offset - at + BLOCK_BYTES`.

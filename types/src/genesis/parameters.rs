@@ -5,7 +5,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The upper bound of the view and prepare timeouts, in milliseconds.
+/// The upper bound, in milliseconds, of the view timeout and of a cross-shard transaction's prepare timeout.
 const LONGEST_TIMEOUT_MS: u64 = 3_600_000;
 /// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
 const BLOCKS_PER_TIMEOUT: u64 = 4;
@@ -75,14 +75,16 @@ impl Parameters {
     }
 
     /// Adapts a `wait` chosen for the default parameters to a slower network: multiplies it by
-    /// `max(1, base_timeout_ms / default base_timeout_ms)`. Callers may use the genesis parameters even after a
-    /// configuration change, because the base timeout is immutable and bounds the block time.
+    /// `max(1, base_timeout_ms / default base_timeout_ms)`.
+    ///
+    /// Callers may use the genesis parameters even after a configuration change. The base timeout never changes, and
+    /// the block time can never exceed half of it.
     pub fn scale(&self, wait: Duration) -> Duration {
         Duration::from_millis(self.scale_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX)))
     }
 
-    /// [`Parameters::scale`] in milliseconds. The formula must never change, because block execution derives the
-    /// deadlines of slot moves from it.
+    /// Like [`Parameters::scale`], but takes and returns milliseconds. The formula must never change, because block
+    /// execution uses it to compute the deadlines for moving hash slots between shards.
     pub fn scale_ms(&self, wait_ms: u64) -> u64 {
         (wait_ms.saturating_mul(self.base_timeout_ms) / Parameters::default().base_timeout_ms).max(wait_ms)
     }
@@ -93,7 +95,7 @@ impl Parameters {
         self.scale_ms(usual_ms).min(self.max_tx_lifetime_ms / 2)
     }
 
-    /// [`Parameters::lifetime_ms`] for a duration.
+    /// Like [`Parameters::lifetime_ms`], but takes and returns a `Duration`.
     pub fn lifetime(&self, usual: Duration) -> Duration {
         self.scale(usual).min(Duration::from_millis(self.max_tx_lifetime_ms / 2))
     }

@@ -30,8 +30,8 @@ fn report(decided: Point, prepared: &[Prepared]) -> Report {
 const HEIGHTS: usize = 5;
 const VIEWS: usize = 4;
 
-/// A random history. Each height has three blocks with arbitrary parents. In each view, at most one of the three blocks
-/// is prepared.
+/// A random history. Each height has three blocks with arbitrary parents. Each view prepares at most one block per
+/// height.
 #[derive(Clone, Debug)]
 struct World {
     parents: [[u8; 3]; HEIGHTS],
@@ -53,7 +53,8 @@ fn world() -> impl Strategy<Value = World> {
     (parents, prepared).prop_map(|(parents, prepared)| World { parents, prepared })
 }
 
-/// Reports from one [`World`]. Each has a decided block, and certificates from random views at some higher heights.
+/// Generates view-change reports that are consistent with one [`World`]. Each report has a decided block. For some
+/// heights above that block, it also has a prepared certificate from a random view.
 fn reports() -> impl Strategy<Value = Vec<Report>> {
     let member = (0_u64..3, any::<[Option<prop::sample::Index>; HEIGHTS]>());
     (world(), prop::collection::vec(member, 1..5)).prop_map(|(world, members)| {
