@@ -66,7 +66,8 @@ impl Blocks {
 pub(crate) enum Answer {
     /// The requested block and some of its ancestors.
     Blocks(Blocks),
-    /// The block is unavailable. The responder's tree has its root at this height.
+    /// The responder's engine cannot supply the block. The value is the height up to which that engine has discarded
+    /// its blocks.
     Gone(Height),
 }
 
@@ -76,7 +77,7 @@ pub(crate) struct Goal {
     pub(crate) block: BlockId,
     /// The signers of the block's certificate.
     pub(crate) holders: SignerSet,
-    /// The proposer of a child of the block, if any. It is asked first.
+    /// The member that proposed a child of the block, if any. The first request for the block goes to this member.
     pub(crate) builder: Option<ValidatorIndex>,
 }
 
@@ -94,19 +95,20 @@ pub(crate) struct Fetching {
 }
 
 impl Fetching {
-    /// Adds a block that is certified, directly or through a descendant, or restored from the write-ahead log.
+    /// Buffers a block until it can join the tree. The block must either come from the write-ahead log, or be certified
+    /// by its own certificate or by a descendant's.
     pub(crate) fn adopt(&mut self, id: BlockId, kept: Kept) {
         self.detached.entry((kept.block.header.height, id)).or_insert(kept);
     }
 
-    /// Adds a block only if it is known to be missing.
+    /// Buffers `block` if it is one of the missing blocks that this member is waiting for, and otherwise ignores it.
     pub(crate) fn offer(&mut self, id: BlockId, block: &Arc<Block>) {
         if self.asked.contains_key(&id) {
             self.adopt(id, Kept { block: Arc::clone(block), seq: None });
         }
     }
 
-    /// The lowest sequence number among the records of detached blocks.
+    /// The sequence number of the oldest write-ahead log record whose block still waits for a missing ancestor.
     pub(crate) fn oldest_record(&self) -> Option<Seq> {
         self.detached.values().filter_map(|kept| kept.seq).min()
     }
@@ -116,7 +118,8 @@ impl Fetching {
         !self.asked.is_empty() || self.sealed_needed().is_some()
     }
 
-    /// The highest missing block on the path from `goal` to the tree. `None` if `goal` is connected, or never can be.
+    /// Follows parent links from `goal` towards the tree, and returns the first missing block. Returns `None` if no
+    /// block is missing, or if `goal` turns out not to descend from the tree's root.
     pub(crate) fn missing_below(&self, tree: &Tree, goal: BlockId) -> Option<BlockId> {
         let held = self.detached.keys().rev().find(|(_, id)| *id == goal);
         let mut next = held.copied().unwrap_or((0, goal));
@@ -131,10 +134,10 @@ impl Fetching {
         None
     }
 
-    /// Moves each detached block into the tree if its parent is there. If too many blocks remain detached, evicts the
-    /// lowest ones, because the host can fetch old blocks from peers' ledgers.
+    /// Moves blocks from the `detached` buffer into the tree once their parents are in the tree. If too many blocks
+    /// remain in the buffer, evicts the lowest ones, because the host can fetch old blocks from peers' ledgers.
     ///
-    /// If `detached` is full, returns the height up to which the host should fetch blocks.
+    /// If the buffer is full, returns the height up to which the host should fetch blocks.
     pub(crate) fn attach(&mut self, tree: &mut Tree) -> Option<Height> {
         let root = tree.root().height;
         // Ascending, so parents come first.
@@ -154,7 +157,7 @@ impl Fetching {
         self.sealed_needed()
     }
 
-    /// The next block to request while `detached` is full.
+    /// Chooses the next block to request when the buffer of blocks with a missing ancestor (`detached`) is full.
     ///
     /// Fetching then takes two passes. The first walks from `goal` down to the tree, and remembers only the ids of the
     /// blocks that do not fit in `detached`. The second fetches those blocks again, lowest first and one response at a
@@ -187,15 +190,17 @@ impl Fetching {
         self.detached.iter().filter(|(_, kept)| kept.seq.is_none()).map(|((height, _), _)| *height)
     }
 
-    /// If `detached` is full, returns the height up to which the host should fetch blocks from peers' ledgers. Fetching
-    /// those blocks into `detached` would only cause evictions.
+    /// Returns the height up to which the host should fetch blocks from peers' ledgers. That is needed only when
+    /// `detached`, the buffer of blocks with a missing ancestor, is full. If the engine fetched more blocks itself, the
+    /// buffer would only evict them.
     fn sealed_needed(&self) -> Option<Height> {
         let is_full = self.unrecorded().count() >= MAX_DETACHED_BLOCKS;
         self.unrecorded().next().filter(|_| is_full).map(|lowest| lowest.saturating_sub(1))
     }
 
     /// Builds a request for each missing block that has not been requested yet, and returns the requests with their
-    /// recipients. If `may_be_coming` is true for a block, the block is only recorded as missing.
+    /// recipients. If `may_be_coming` says that a block may already be on its way, the block is recorded as missing but
+    /// is not requested yet.
     pub(crate) fn ask(
         &mut self,
         tree: &Tree,
@@ -220,8 +225,9 @@ impl Fetching {
 
     /// Requests each missing block again, from the next peer.
     ///
-    /// Unlike [`Fetching::ask`], this sends requests even while `detached` is full. The host normally fetches the
-    /// missing blocks from peers' ledgers in that case, but undecided blocks are in no ledger.
+    /// Unlike [`Fetching::ask`], this sends requests even while the buffer of blocks with a missing ancestor
+    /// (`detached`) is full. The host normally fetches the missing blocks from peers' ledgers in that case, but
+    /// undecided blocks are in no ledger.
     pub(crate) fn ask_again(
         &mut self,
         tree: &Tree,
@@ -249,6 +255,8 @@ impl Fetching {
     /// Answers a fetch request. Responses are rate-limited, because they can be thousands of times larger than
     /// requests. A request bypasses the limit if `new_up_to` exceeds every height served to this peer so far. The
     /// response then contains only blocks above the heights already served.
+    ///
+    /// Pass the requested block's height as `new_up_to` to allow the bypass, or 0 to always apply the limit.
     pub(crate) fn answer(
         &mut self,
         tree: &Tree,
@@ -272,7 +280,8 @@ impl Fetching {
         Some(if held { Answer::Blocks(Blocks(blocks)) } else { Answer::Gone(tree.root().height) })
     }
 
-    /// Accepts a response only if it starts with a requested block, which authenticates the ancestors that follow.
+    /// Accepts a response only if its first block was requested. The remaining blocks are that block's ancestors, so
+    /// the chain of parent hashes authenticates them.
     pub(crate) fn take(&mut self, blocks: Blocks) {
         if blocks.0.first().is_some_and(|first| self.asked.contains_key(&first.id())) {
             blocks.0.into_iter().for_each(|block| self.adopt(block.id(), Kept { block, seq: None }));
@@ -280,8 +289,8 @@ impl Fetching {
     }
 }
 
-/// For each goal, the block that `lacks` says to fetch next. If several goals need the same block, only the first of
-/// them is listed.
+/// Lists the blocks to fetch, each with the goal that needs it. `lacks` maps a goal's block to the next block to fetch
+/// for that goal. A block that several goals need is listed once, with the first of those goals.
 fn missing(goals: &[Goal], lacks: impl Fn(BlockId) -> Option<BlockId>) -> Vec<(BlockId, Goal)> {
     let mut missing: Vec<(BlockId, Goal)> = Vec::new();
     for goal in goals {

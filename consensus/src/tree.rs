@@ -28,7 +28,7 @@ impl Place {
     }
 }
 
-/// The part of a descending path that is above `height`, in ascending order.
+/// Returns the blocks of `path` that are above `height`, oldest first. `path` must list its blocks newest first.
 pub(crate) fn ascending(path: &[Place], height: Height) -> Vec<Place> {
     path.iter().rev().filter(|place| place.height > height).copied().collect()
 }
@@ -62,7 +62,7 @@ impl Tree {
         self.kept.get(&id)
     }
 
-    /// The position of a block in the tree, which may be the root.
+    /// Returns the position of block `id` in the tree. `id` may also be the root's id.
     pub(crate) fn place(&self, id: BlockId) -> Option<Place> {
         if id == self.root.id {
             return Some(self.root);
@@ -114,7 +114,7 @@ impl Tree {
         }
     }
 
-    /// The lowest sequence number among the records of the tree's blocks.
+    /// The sequence number of the oldest write-ahead log record that stores one of the tree's blocks.
     pub(crate) fn oldest_record(&self) -> Option<Seq> {
         self.kept.values().filter_map(|kept| kept.seq).min()
     }

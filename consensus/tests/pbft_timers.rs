@@ -10,7 +10,8 @@ use witan_types::{Height, Scheme, SealedHeader};
 
 const ALL: [usize; 4] = [0, 1, 2, 3];
 
-/// The duration of `member`'s latest progress timer, which ends `view` unless a block above `height` is decided.
+/// Returns the duration of the latest progress timer that `member` set for `view` and `height`. The member leaves the
+/// view if this timer fires before a block above `height` is decided.
 fn view_timeout(stage: &Stage, member: usize, view: View, height: Height) -> Duration {
     let timers = stage.timers(member).iter().rev();
     let wait =

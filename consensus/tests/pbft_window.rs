@@ -15,7 +15,7 @@ use witan_consensus::pbft::{
 };
 use witan_types::{Height, Scheme, SealedHeader};
 
-/// The member that decides the contested block first.
+/// The member that is the first to decide a block at height `CONTESTED`.
 const DECIDER: usize = 0;
 /// The Byzantine member, which discards its records.
 const BYZANTINE: usize = 1;
@@ -44,8 +44,8 @@ fn fetch(stage: &mut Stage, member: usize) {
 }
 
 /// Makes view 1 re-propose a block that is too high for member `LAGGING` to vote on. In view 0, `LAGGING` casts commit
-/// votes up to the top of its voting window, and fetches the next block. Block A follows at height `CONTESTED`, and
-/// only member `DECIDER` receives its prepares. View 1 then re-proposes A.
+/// votes up to the top of its voting window, and fetches the next block. The leader proposes one more block, at height
+/// `CONTESTED`. Only member `DECIDER` receives the prepare votes for that block, and view 1 then re-proposes it.
 fn repropose_beyond_the_window(stage: &mut Stage) {
     for height in base().height + 1..=CONTESTED {
         assert!(stage.draft(leader(0, height)));

@@ -44,8 +44,9 @@ fn a_crash_at_any_record_never_allows_a_second_vote_in_a_term() {
     for delivered in 0..=story.len() {
         let mut stage = Stage::raft(5, None);
         inject_all(&mut stage, &story[..delivered]);
-        // The first `held` records were durable before the replies so far were sent, so a crash cannot lose them. The
-        // member writes more records but sends no further reply, so the crash may cut its log anywhere after `held`.
+        // The member has already sent replies that depend on its first `held` records, so those records must survive a
+        // crash. The test discards all later replies as if they were never sent, so the crash may cut the log at any
+        // point after those records.
         let held = stage.disk(0).len();
         for count in held..=records {
             let mut again = stage.clone();

@@ -39,13 +39,15 @@ counters! {
     gossip_out,
     /// Gossip messages delivered to the node.
     gossip_in,
-    /// Gossip messages dropped in either direction. Outbound drops include control messages, and count once per peer.
+    /// Inbound and outbound gossip messages that were dropped. This includes outbound gossipsub control messages. A
+    /// message that is dropped from the send queues of several peers counts once for each peer.
     gossip_dropped,
     /// Requests sent.
     requests_out,
     /// Inbound requests delivered to the node.
     requests_in,
-    /// Inbound requests dropped, or whose response was dropped, such as at a size, rate or queue limit.
+    /// Inbound requests for which this node dropped the request or the response, for example because of a size, rate or
+    /// queue limit.
     requests_dropped,
     /// Outbound requests that failed.
     requests_failed,

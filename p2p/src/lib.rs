@@ -18,8 +18,9 @@
 //!
 //! A Byzantine peer can cost at most its own connection, a bounded amount of memory and a ban. Every bound is a
 //! constant of this crate or a field of [`Limits`]. The node reports invalid messages with [`Network::report`], and a
-//! peer with a bad score is disconnected and banned for a time. A permissioned network admits only validators and the
-//! nodes in [`NetworkConfig::allowed`], and the sources of [`Network::set_members_with_sources`].
+//! peer with a bad score is disconnected and banned for a time. A permissioned network admits only validators, the
+//! nodes in [`NetworkConfig::allowed`], and the extra peers passed as `sources` to
+//! [`Network::set_members_with_sources`].
 //!
 //! When the node reads events too slowly, validator streams apply backpressure, while incoming gossip and requests are
 //! dropped.
@@ -328,7 +329,7 @@ pub struct PeerInfo {
     pub address: SocketAddr,
     /// Whether the peer is a validator.
     pub validator: bool,
-    /// Whether the peer dialed the newest connection.
+    /// Whether the newest connection was opened by the peer rather than by this node.
     pub inbound: bool,
     /// The round-trip time of the last answered ping.
     pub rtt: Option<Duration>,
@@ -336,7 +337,8 @@ pub struct PeerInfo {
     pub version: String,
     /// Whether the peer has announced that it understands state sync requests.
     pub state_sync: bool,
-    /// Whether the peer has announced that it can confirm a transaction's expiry and versions.
+    /// Whether the peer has announced that it understands requests to confirm a transaction's outcome: whether the
+    /// transaction has expired, and the final versions of the keys that it read.
     pub outcomes: bool,
     /// The newest protocol version that the peer supports, once it has identified itself.
     pub protocol: Option<u32>,

@@ -36,13 +36,13 @@ impl Buffer {
         &mut self.0
     }
 
-    /// See [`state`].
+    /// Builds the same key as [`state`], but in this buffer.
     pub(crate) fn state(&mut self, group: GroupId, key: &Key) -> &[u8] {
         self.start(group).extend_from_slice(&key.0);
         &self.0
     }
 
-    /// See [`history`].
+    /// Builds the same key as [`history`], but in this buffer.
     pub(crate) fn history(&mut self, group: GroupId, key: &Key, height: Height) -> &[u8] {
         let bytes = self.start(group);
         escape_onto(key, bytes);
@@ -51,13 +51,13 @@ impl Buffer {
         bytes
     }
 
-    /// See [`transaction`].
+    /// Builds the same key as [`transaction`], but in this buffer.
     pub(crate) fn transaction(&mut self, group: GroupId, id: &TxId) -> &[u8] {
         self.start(group).extend_from_slice(id.0.as_bytes());
         &self.0
     }
 
-    /// See [`account_index`].
+    /// Builds the same key as [`account_index`], but in this buffer.
     pub(crate) fn account_index(&mut self, group: GroupId, account: &Account, height: Height) -> &[u8] {
         let bytes = self.start(group);
         bytes.extend_from_slice(&account.0.0);

@@ -25,7 +25,7 @@ const SPARE_BYTES: usize = 2_048;
 /// The size of a record's key: group, epoch and sequence number.
 const RECORD_KEY_BYTES: usize = 20;
 
-/// Changes to the log, of any number of groups, that become durable together.
+/// A set of changes to the consensus log that become durable atomically. The changes may belong to several groups.
 #[derive(Clone, Debug, Default)]
 pub struct LogBatch {
     appends: Vec<((GroupId, Epoch), u64, Vec<u8>)>,
@@ -51,7 +51,7 @@ impl LogBatch {
         self.appends.extend(records.into_iter().map(|(seq, record)| ((group, epoch), seq, record)));
     }
 
-    /// Adds batches of transactions, each under its number.
+    /// Adds transaction batches to store in the log. Each item is a batch number and the encoded batch.
     pub fn hold(&mut self, group: GroupId, epoch: Epoch, batches: impl IntoIterator<Item = (u64, Vec<u8>)>) {
         let batches = batches.into_iter().map(|(number, batch)| (keys::record(group, epoch, number), batch));
         self.batches.extend(batches);
@@ -163,8 +163,8 @@ impl ConsensusLog {
         Ok(records)
     }
 
-    /// Like [`ConsensusLog::load`], but returns only the records with sequence number `first` or higher. Only the
-    /// returned records must be consecutive, and they may start above `first`.
+    /// Like [`ConsensusLog::load`], but returns only the records with sequence number `first` or higher. The returned
+    /// records must be consecutive, but it is not an error if they start above `first`.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt, or a record between the returned ones is missing.
@@ -204,7 +204,7 @@ impl ConsensusLog {
         Ok(Height::from_be_bytes(height))
     }
 
-    /// All batches of transactions that are held in an epoch, ascending by number.
+    /// Returns all transaction batches that the log stores for an epoch, in ascending order of batch number.
     ///
     /// # Errors
     /// If the disk cannot be read or is corrupt.

@@ -6,8 +6,8 @@ use crate::snapshots::{GROUP, append, execute, ledger, noise, open, own, prune};
 use witan_storage::{LedgerDb, LedgerStore};
 use witan_types::{Height, Op};
 
-/// A store that writes compact blocks, which need ledger format 11. Disabling the index of transactions by signer makes
-/// the store upgrade to that format when it first writes a block with receipts.
+/// Returns a store that writes compact blocks. These need ledger format 11. To trigger the upgrade to that format, this
+/// disables the index of transactions by signer. The store then upgrades when it first writes a block with receipts.
 fn compact(db: &LedgerDb) -> LedgerStore {
     db.ledger(GROUP).indexing_signers(false)
 }

@@ -74,7 +74,7 @@ fn values_of_several_flushes_share_a_file() {
     }
 }
 
-/// By default, RocksDB compacts each whole family once a month.
+/// By default, RocksDB rewrites all files of a column family once a month.
 #[test]
 fn periodic_compaction_is_disabled() {
     let dir = tempfile::tempdir().unwrap();
@@ -99,7 +99,8 @@ fn free_space_is_that_of_the_fullest_disk_that_holds_data() {
         let [small, large] = disks.each_ref().map(tempfile::TempDir::path);
         std::os::unix::fs::symlink(small, large.join(linked)).unwrap();
         let storage = open(large).unwrap();
-        // Other processes write too, so the figure only approximates the fuller disk's free space.
+        // Other processes also write to these disks, so an exact comparison could fail. Check only that the reported
+        // free space is closer to that of the fuller disk than to that of the other disk.
         let reported = storage.free_bytes().unwrap();
         assert!(reported.abs_diff(free(small)) < reported.abs_diff(free(large)), "{linked}: {reported}");
         assert_eq!(storage.fullest_folder().unwrap().0, large.join(linked));

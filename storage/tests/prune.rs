@@ -20,7 +20,8 @@ fn key(number: u8) -> Key {
     Key(vec![b'k', number])
 }
 
-/// Compares every read at and above the floor with the model, and checks that nothing below it is found.
+/// Checks a ledger that was pruned below height `floor`. Reads at or above that height must match the model, and reads
+/// below it must find nothing.
 fn assert_matches(ledger: &LedgerStore, model: &Model, floor: Height) {
     assert_eq!(ledger.floor(), floor);
     let signer = parties(1).signer;
@@ -63,7 +64,8 @@ fn assert_matches(ledger: &LedgerStore, model: &Model, floor: Height) {
     }
 }
 
-/// The next entry of a key: deleted, overwritten, or a list with one more item, which is stored as a delta.
+/// Returns the entry that `key` has after a change. `kind` 0 deletes the key, and 1 overwrites it. Any other `kind`
+/// appends an item to the key's list, which exercises the delta encoding of lists.
 fn change(model: &Model, height: Height, key: &Key, kind: u8) -> Option<Entry> {
     let mut items = match model.states.last().and_then(|state| state.get(key)) {
         Some(Entry { value: Value::List(items), .. }) => items.clone(),

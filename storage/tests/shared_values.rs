@@ -62,8 +62,8 @@ fn blocks_and_state_stay_whole_through_a_rewind_and_pruning() {
     let (unsealed, _) = execute(&mut ledger(&store), workload(13));
     store.write_blocks(&[unsealed], &[]).unwrap();
     store.rewind(12).unwrap();
-    // Prune only up to height 6. `assert_whole` exports a snapshot, which must include the receipts of the last
-    // `max_tx_lifetime_ms` for replay protection.
+    // Prune only up to height 6, because `assert_whole` exports a snapshot that needs the later blocks. For replay
+    // protection, a snapshot includes all receipts from the last `max_tx_lifetime_ms` milliseconds.
     for floor in 1..=6 {
         prune(&store, floor);
         assert_whole(&store, 12);

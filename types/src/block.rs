@@ -27,7 +27,8 @@ pub struct Header {
     pub epoch: Epoch,
     /// The parent's height plus one.
     pub height: Height,
-    /// Fixed at first proposal and never changed: HotStuff's round, Raft's term, otherwise 0.
+    /// The HotStuff round or Raft term in which the block was first proposed. It never changes afterwards. The other
+    /// engines set it to 0.
     pub tag: u64,
     /// The id of the previous block.
     pub parent: BlockId,
@@ -80,12 +81,13 @@ impl Payload {
         merkle_list::root(&self.envelopes.iter().map(envelope).collect::<Vec<Hash>>())
     }
 
-    /// The transactions of all inline batches, in execution order. Named batches are skipped.
+    /// The transactions of all inline batches, in execution order. Batches that the payload only refers to by name are
+    /// skipped.
     pub fn transactions(&self) -> impl Iterator<Item = &IdentifiedTransaction> {
         self.batches.iter().flat_map(Batch::transactions)
     }
 
-    /// The availability certificates of the named batches, in order.
+    /// The availability certificates of the batches that the payload refers to by name, in order.
     pub fn named(&self) -> impl Iterator<Item = &HeldBatch> {
         self.batches.iter().filter_map(Batch::named)
     }
@@ -95,7 +97,7 @@ impl Payload {
         self.named().next().is_none()
     }
 
-    /// Whether the payload has no transactions, named batches or envelopes.
+    /// Whether the payload has no inline transactions, no references to batches and no messages from other groups.
     pub fn is_empty(&self) -> bool {
         let is_empty = |batch: &Batch| batch.named().is_none() && batch.transactions().is_empty();
         self.batches.iter().all(is_empty) && self.envelopes.is_empty()
@@ -121,7 +123,8 @@ impl Block {
         self.header.id()
     }
 
-    /// Whether the payload matches the header's payload root. Batches may be inline or named.
+    /// Whether the payload matches the header's payload root. The result is the same whether the payload holds its
+    /// batches inline or refers to them by name.
     pub fn is_consistent(&self) -> bool {
         self.payload.root() == self.header.payload_root
     }

@@ -60,8 +60,8 @@ const SMALL_ORDER: [[u8; 32]; 7] = [
 ];
 
 impl PublicKey {
-    /// Whether the key is a small-order point, such as 32 zero bytes. Under ZIP-215 anyone can forge its signature on
-    /// any message, so it must never authorize a transaction or a vote.
+    /// Whether the key is a small-order point, such as 32 zero bytes. Under ZIP-215 anyone can forge a signature for
+    /// such a key on any message, so the key must never authorize a transaction or a vote.
     pub fn is_of_small_order(&self) -> bool {
         let mut y = self.0;
         y[31] &= 0x7f;
@@ -98,7 +98,7 @@ impl fmt::Debug for Signature {
 /// The purpose of a signature.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Role {
-    /// A client's transaction. Group and epoch are zero: any group may execute it.
+    /// A client's transaction. Any group may execute a transaction, so its signing domain has group 0 and epoch 0.
     Transaction,
     /// A validator's signed result of executing a block.
     Seal,
@@ -158,7 +158,7 @@ impl Domain {
 pub struct Signed {
     /// The key of the claimed signer.
     pub key: PublicKey,
-    /// The whole signed bytes, domain included.
+    /// The exact bytes that were signed, including the domain.
     pub message: Vec<u8>,
     /// The signature.
     pub signature: Signature,
@@ -227,7 +227,8 @@ impl Scheme {
     }
 }
 
-/// A batch's transcript is split into chunks of this size, so that they can be hashed in parallel SIMD lanes.
+/// Batch verification hashes a transcript of all keys, signatures and message digests in the batch. The transcript is
+/// split into chunks of this size, so that the chunks can be hashed in parallel SIMD lanes.
 const TRANSCRIPT_CHUNK_BYTES: usize = 1_024;
 
 /// Ed25519 signatures that are verified together.
@@ -248,8 +249,9 @@ impl BatchVerifier {
         self.transcript.extend_from_slice(digest.as_bytes());
     }
 
-    /// Whether all queued signatures are valid. The coefficients of the linear combination derive from a hash of the
-    /// whole batch, so signers cannot choose them and the result is deterministic.
+    /// Whether all queued signatures are valid. Batch verification checks a random linear combination of the
+    /// signatures' equations. The coefficients are derived from a hash of the whole batch, so signers cannot choose
+    /// them and the result is deterministic.
     pub(crate) fn are_valid(self) -> bool {
         let parts =
             sha256_each(&self.transcript.chunks(TRANSCRIPT_CHUNK_BYTES).collect::<Vec<_>>(), |part| part);
@@ -288,7 +290,7 @@ impl fmt::Debug for SecretKey {
 }
 
 impl SecretKey {
-    /// The key of a 32-byte ed25519 seed.
+    /// Derives a secret key from a 32-byte ed25519 seed.
     pub fn from_seed(mut seed: [u8; 32]) -> SecretKey {
         let signing = ed25519_dalek::SigningKey::from_bytes(&seed);
         seed.zeroize();

@@ -11,14 +11,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// Each signer's entries are kept in two maps ("generations") of this capacity. When the newer map fills, the older map
 /// is discarded.
 const GENERATION: usize = 56;
-/// The maximum number of signers: twice `MAX_VALIDATORS`. A further signer clears the cache.
+/// The maximum number of signers in the cache, which is twice `MAX_VALIDATORS`. If a new signer would exceed this
+/// limit, the whole cache is cleared first.
 const MAX_SIGNERS: usize = 256;
 
 /// A cache of valid signatures, shared by its clones. All caches compare equal, because they never affect a result.
 #[derive(Clone, Debug, Default)]
 pub struct VerifiedSignatures(Arc<Mutex<State>>);
 
-/// The totals of a [`VerifiedSignatures`].
+/// Counts the lookups and misses of a [`VerifiedSignatures`] cache.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct SignatureCounts {
@@ -46,7 +47,7 @@ impl PartialEq for VerifiedSignatures {
 impl Eq for VerifiedSignatures {}
 
 impl VerifiedSignatures {
-    /// Returns the totals so far.
+    /// Returns the number of cache lookups and misses so far.
     pub fn counts(&self) -> SignatureCounts {
         self.lock().counts
     }

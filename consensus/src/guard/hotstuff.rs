@@ -13,7 +13,7 @@ use witan_types::{BlockId, Hash};
 pub(super) struct Claim {
     kind: Kind,
     round: Round,
-    /// For a vote, the round on which the voter locks. For a timeout, the round of the QC that it reports.
+    /// For a vote, the round on which the voter locks. For a timeout, the round of the QC that the timeout reports.
     certified: Round,
 }
 

@@ -9,7 +9,7 @@ use witan_types::ValidatorIndex;
 /// The engine's timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Timer {
-    /// Times out the round.
+    /// Fires when the given round has timed out.
     Round(Round),
     /// Retransmits this member's messages of the round.
     Resend(Round),

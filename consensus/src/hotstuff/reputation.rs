@@ -25,8 +25,8 @@ pub fn home_of(round: Round, size: usize) -> ValidatorIndex {
 }
 
 /// The possible leaders of `round` in order of preference: the round-robin leader, then f substitutes. The first
-/// substitute changes with each rotation. A round that tests whether its leader has recovered (see [`TRIAL_TURNS`]) has
-/// no substitutes.
+/// substitute changes with each rotation. A trial round has no substitutes, because it gives a skipped member the
+/// chance to lead again (see [`TRIAL_TURNS`]).
 pub fn candidates(round: Round, committee: &Committee) -> impl Iterator<Item = ValidatorIndex> + use<> {
     let size = size_of(committee.size());
     let turn = round / size;
@@ -120,7 +120,8 @@ impl HotStuff {
         Some(leader_of(round, &self.setup.committee, above.chain(self.history.proposers.iter().copied())))
     }
 
-    /// The leader of `round` on top of the highest certified block, or the round-robin leader if that block is missing.
+    /// The leader of `round`, assuming that the round extends the highest certified block. If this member does not have
+    /// that block, returns the round-robin leader.
     pub(super) fn leader(&self, round: Round) -> ValidatorIndex {
         let leader = self.leader_above(self.state.high_qc.block, round);
         leader.unwrap_or_else(|| home_of(round, self.setup.committee.size()))

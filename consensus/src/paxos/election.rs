@@ -37,7 +37,8 @@ impl Paxos {
         }
     }
 
-    /// Starts phase one under a new ballot. The request waits for this member's own promise to be durable.
+    /// Starts phase one under a new ballot. The `Prepare` message is sent only after this member's own promise is
+    /// durable.
     fn prepare(&mut self) {
         let ballot = self.highest.max(self.log.acceptor.promised()).next(self.log.setup.me);
         let chosen = self.log.acceptor.chosen();
@@ -86,8 +87,8 @@ impl Paxos {
         self.log.send(from, Message::Promise(Promise { ballot, above, accepted, has_more, chosen }));
     }
 
-    /// Whether this acceptor still holds all blocks that it accepted above `height`. If some are truncated, tells the
-    /// candidate to have its host fetch them.
+    /// Whether this acceptor still holds all blocks that it accepted above `height`. If log truncation has removed some
+    /// of them, this also sends `Gone` to the candidate, which must then catch up from its peers' ledgers.
     fn can_report(&mut self, candidate: ValidatorIndex, height: Height) -> bool {
         let root = self.log.acceptor.root();
         let can_report =

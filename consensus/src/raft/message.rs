@@ -1,5 +1,6 @@
 //! Raft's messages and their stateless verification. Members trust each other and links are authenticated, so nothing
-//! is signed. Even so, a bad message must not harm the node beyond disrupting the protocol.
+//! is signed. Messages are still checked, so that a bad message can at worst disrupt consensus, and cannot harm the
+//! rest of the node.
 
 use super::rules::{End, Term};
 use crate::engine::{Instance, Rejected};
@@ -12,7 +13,7 @@ use witan_types::{Block, BlockId, Committee, Height, ValidatorIndex, Wire};
 /// The maximum number of entries in one append.
 pub const MAX_ENTRIES: usize = crate::chain::MAX_BLOCKS;
 
-/// A message between members (figure 2; thesis, sections 3.10 and 9.6).
+/// A message between members. See figure 2 of the Raft paper, and sections 3.10 and 9.6 of Ongaro's thesis.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
     /// Asks whether the receiver would vote for the sender in the given term.
@@ -65,7 +66,7 @@ pub struct Point {
 }
 
 impl Point {
-    /// The [`End`] of a log whose last entry this is.
+    /// Returns the [`End`] of a log that ends with this entry.
     pub fn end(&self) -> End {
         End { term: self.term, height: self.height }
     }

@@ -19,10 +19,10 @@ struct Waiting {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
-    /// Received blocks that are not yet accepted, in height order. They form a chain that extends the block returned by
-    /// `Acceptor::agreed`.
+    /// Received blocks that are not yet accepted, in height order. They form a chain that extends the acceptor's
+    /// highest block known to match the leader's chain (`Acceptor::agreed`).
     waiting: VecDeque<Waiting>,
-    /// The leader's chosen height.
+    /// The height up to which the leader has reported blocks as chosen.
     chosen: Height,
 }
 
@@ -39,8 +39,9 @@ impl Inbox {
         self.chosen = self.chosen.max(height);
     }
 
-    /// Queues those of `blocks` that extend the chain of waiting blocks. Returns the height of the last waiting block,
-    /// or the height of `agreed` if none is waiting.
+    /// Queues those of `blocks` that extend the chain of waiting blocks. Returns the height of the last waiting block.
+    /// If no block is waiting, returns the height of `agreed`, the acceptor's highest block known to match the leader's
+    /// chain.
     pub(super) fn extend(&mut self, agreed: Point, blocks: Vec<Arc<Block>>) -> Height {
         self.rebase(agreed);
         let mut top = self.waiting.back().map_or(agreed, |waiting| waiting.point);

@@ -23,7 +23,7 @@ pub trait Staged: Engine {
         fault: Option<Self::Fault>,
     ) -> (Self, Outputs<Self>);
 
-    /// Verifies a message. Engines with mutants of verification override this to apply the mutant.
+    /// Verifies a message. An engine overrides this method if one of its deliberate bugs affects verification.
     fn verify_with(
         instance: &Instance,
         committee: &Committee,
@@ -131,7 +131,7 @@ impl<E: Staged> Stage<E> {
         Stage::of(size, &indices, fault, Drafts::AtOnce, None)
     }
 
-    /// Like [`Stage::new`], but applies `drafts` and records each step's outputs from the start.
+    /// Like [`Stage::new`], but records the outputs of every step. `drafts` controls when leaders get their payloads.
     pub fn recording(size: usize, drafts: Drafts, fault: Option<E::Fault>) -> Stage<E> {
         let indices: Vec<usize> = (0..size).collect();
         Stage::of(size, &indices, fault, drafts, Some(Vec::new()))
@@ -211,7 +211,8 @@ impl<E: Staged> Stage<E> {
         message: E::Message,
     ) -> Result<Verified<E::Message>, Rejected> {
         let Setup { instance, committee, .. } = &self.members[to].setup;
-        // A non-member has no setup, so `from` serves as its validator index.
+        // A sender outside the group has no entry in `members`, so `from` itself is used as the sender's validator
+        // index.
         let non_member = ValidatorIndex(u16::try_from(from).unwrap());
         let author = self.members.get(from).map_or(non_member, |member| member.setup.me);
         E::verify_with(instance, committee, author, message, self.fault)
@@ -266,7 +267,8 @@ impl<E: Staged> Stage<E> {
     /// Answers a leader's request with an empty payload. Returns `false` if no request was pending.
     pub fn draft(&mut self, index: usize) -> bool {
         let Some(turn) = self.members[index].wanted.take() else { return false };
-        // If two instances share a key, the second adds 1 ms to the block time, so that they propose different blocks.
+        // A test may run two engines under one validator key. The second engine adds 1 ms to the block time, so that
+        // the two propose different blocks.
         let me = self.members[index].setup.me;
         let is_second = u64::from(self.members[..index].iter().any(|member| member.setup.me == me));
         let draft = Draft {

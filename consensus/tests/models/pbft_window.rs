@@ -7,8 +7,9 @@
 //!   decided block to the stable one and keeps the votes.
 //! - A view ends at any time, and the next starts from any quorum of reports.
 //!
-//! This model covers two heights with all three honest members active, which takes too many states in [`super::pbft`].
-//! To save states, it adds two restrictions: members change views together, and leaders do not equivocate.
+//! This model covers two heights with all three honest members active. The model in [`super::pbft`] would need too many
+//! states for that. To save states, this model adds two restrictions: members change views together, and leaders do not
+//! equivocate.
 
 use super::polls::{FALLS, FLOORS, Marks, Mistake, Polled};
 use super::{AGREEMENT, forks, holds, reads_stale, violates};
@@ -19,13 +20,14 @@ use witan_consensus::pbft::rules::{self, Link, Point, Prepared, Report};
 use witan_types::{BlockId, Hash, Height};
 
 const HONEST: usize = 3;
-/// Honest signatures that make a quorum with the Byzantine member's.
+/// The number of honest signatures needed for a quorum, given that the Byzantine member also signs.
 const HONEST_QUORUM: usize = 2;
 const HEIGHTS: usize = 2;
 const WINDOW: usize = 1;
 const VIEWS: u8 = 3;
 
-/// A block: the base is 0, and the block that view `v` proposes on block `b` is `4b + v + 1`.
+/// A block's id. The initial block has id 0. The block that is proposed in view `v` with parent `b` has id `4b + v +
+/// 1`.
 type Id = u8;
 /// A prepared certificate: its view and block.
 type Certificate = (u8, Id);
@@ -110,9 +112,10 @@ enum Step {
 }
 
 struct Pbft {
-    /// Members vote for re-proposed blocks beyond the window.
+    /// Enables a deliberate bug: members vote for re-proposed blocks even above their voting window.
     votes_beyond: bool,
-    /// A member truncates a view-change report that exceeds the window, instead of withholding the report.
+    /// Enables a deliberate bug: if a member's view-change message would exceed the voting window, the member truncates
+    /// the message instead of withholding it.
     truncates: bool,
     mistake: Option<Mistake>,
 }
@@ -211,7 +214,8 @@ impl Polled for Pbft {
         state.members.each_ref().map(|it| it.committed_since(oldest).max(height(it.decided)) as Mark)
     }
 
-    /// The height that each member would give a reader just after a restart, when its answer is lowest.
+    /// The height that each member would tell a reader to wait for if the member had just restarted. A member's answer
+    /// is lowest after a restart.
     fn floors(&self, state: &State) -> Marks {
         state.members.each_ref().map(|it| it.committed_since(0).max(it.stable) as Mark)
     }
@@ -316,7 +320,8 @@ impl Model for Pbft {
     }
 }
 
-/// Honest members are interchangeable.
+/// Sorts the honest members. They are interchangeable, so the checker can merge states that differ only in the members'
+/// order.
 fn representative(state: &State) -> State {
     let mut state = state.clone();
     state.members.sort_unstable();

@@ -40,8 +40,8 @@ pub enum Mistake {
     TrustsDeposedLeader,
     /// A reader asks only the newest leader for its decided height, instead of polling a quorum.
     TrustsNewLeader,
-    /// Primary-backup: a reader collects only one answer. One member is a quorum for certifying an execution result,
-    /// but not for a read.
+    /// Primary-backup: a reader collects only one answer. In this engine, one member's signature is enough to certify
+    /// an execution result. The bug applies that quorum size to reads too.
     SealQuorum,
     /// PBFT: when answering a reader, a member ignores its commit votes from earlier views.
     CurrentViewOnly,
@@ -60,13 +60,15 @@ pub trait Polled: Model {
     /// The deliberate bug in the read protocol, if any.
     fn mistake(&self) -> Option<Mistake>;
 
-    /// The result of `Engine::mark` at each honest member.
+    /// The height or round that each honest member tells a reader to wait for, as `Engine::mark` does.
     fn marks(&self, state: &Self::State) -> Marks;
 
-    /// For each member, a lower bound on the answers that it can give a reader now or in any later state.
+    /// For each member, a lower bound on the height or round that the member tells a reader to wait for. The bound
+    /// holds in `state` and in every later state.
     fn floors(&self, state: &Self::State) -> Marks;
 
-    /// Whether any step on the way to `state` [lowered a bound](Polled::lowers_a_floor) on a member's answers.
+    /// Whether any step on the way to `state` [lowered a bound](Polled::lowers_a_floor) on the height or round that a
+    /// member tells readers to wait for.
     fn has_floor_fallen(state: &Self::State) -> bool;
 
     /// The lowest height or round that any reader could end up waiting for, given the honest members' `answers`.
@@ -119,8 +121,9 @@ fn keeps_floors<M: Polled>(model: &M, state: &M::State) -> bool {
 }
 
 /// Whether a linearizable read that begins in `state` waits for every final block. Members normally answer with their
-/// lower bounds ([`Polled::floors`]), which is the worst case. Under a mutant, members give their actual answers
-/// instead. A bound may be lower than any real answer, and the counterexample must be a stale read that can happen.
+/// lower bounds ([`Polled::floors`]), which is the worst case. When a deliberate bug is enabled, members give their
+/// actual answers instead. A bound may be lower than any real answer, so a counterexample based on bounds might show a
+/// stale read that cannot happen.
 fn is_fresh<M: Polled>(model: &M, state: &M::State) -> bool {
     let newest = model.newest_final(state);
     let answers = || if model.mistake().is_some() { model.marks(state) } else { model.floors(state) };

@@ -27,7 +27,7 @@ struct Run {
     /// The view's index in `State::views`, and the primary's attempt number, which rises with each restart.
     ballot: (usize, u64),
     chain: Chain,
-    /// The number of this run's blocks that each member has written.
+    /// For each member, how many of the blocks proposed under this ballot the member has written.
     accepted: [u8; 3],
 }
 
@@ -73,7 +73,7 @@ fn ballot((view, attempt): (u64, u64)) -> Ballot {
 }
 
 impl State {
-    /// Counts the blocks proposed in `run` that are decided, meaning that every member of the view has written them.
+    /// Counts the decided blocks of `run`. A block is decided once every member of the view has written it.
     fn written_by_all(&self, run: &Run) -> Mark {
         let members = self.views[run.ballot.0].1;
         (0..3).filter(|it| members[*it]).map(|it| run.accepted[it]).fold(u8::MAX, u8::min).into()

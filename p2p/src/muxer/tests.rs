@@ -5,7 +5,8 @@ use std::time::Duration;
 use tokio::io::DuplexStream;
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
 
-/// A sender with yamux's defaults and a bounded receiver, connected in memory and polled by hand.
+/// The two ends of an in-memory connection, which the test polls directly. The sender uses yamux's default settings,
+/// and the receiver uses this crate's limits.
 struct Pair {
     sender: Connection<Compat<DuplexStream>>,
     receiver: Muxer<Compat<DuplexStream>>,
@@ -25,7 +26,8 @@ impl Pair {
         let (near, far) = tokio::io::duplex(1 << 20);
         let sender = Connection::new(near.compat(), yamux::Config::default(), Mode::Client);
         let mut receiver = Yamux::new(streams).muxer(far.compat(), Mode::Server);
-        // A late answer to the first ping makes the round trip look long, so windows grow as fast as they may.
+        // Yamux grows its receive windows faster when the round trip is long. Delay the answer to the receiver's first
+        // ping, so that the windows grow at the maximum rate.
         assert!(receiver.poll_unpin(&mut context()).is_pending());
         std::thread::sleep(Duration::from_millis(300));
         Pair { sender, receiver }

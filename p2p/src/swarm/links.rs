@@ -15,7 +15,7 @@ use witan_types::NodeId;
 
 /// How long to wait before opening a stream again.
 const REOPEN_AFTER: Duration = Duration::from_millis(100);
-/// How long a partner may take to accept a stream.
+/// How long to wait for another validator to accept a stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum number of streams read from one peer at once: the newest, and the stream that it replaces.
 const MAX_READERS: usize = 2;
@@ -28,9 +28,9 @@ pub(super) enum Link {
     None,
     /// The stream failed, and will be reopened at this time.
     Waiting(Instant),
-    /// A stream was requested on this connection, with this deadline.
+    /// A stream has been requested on the given connection, and must open by the given deadline.
     Opening(ConnectionId, Instant),
-    /// The stream is open on this connection, and this task writes to it.
+    /// The stream is open on the given connection. The handle aborts the task that writes to the stream.
     Open(ConnectionId, AbortHandle),
 }
 
@@ -123,7 +123,7 @@ impl Driver {
             let ended = read_frames(node, stream, &shared.events, &shared.tally).await;
             tracing::debug!(%node, %ended, "the stream from a validator closed");
             if ended.kind() == io::ErrorKind::InvalidData {
-                // An error means that the network has stopped.
+                // Sending fails only if the network has stopped, so the error can be ignored.
                 notices.send(Notice::Misbehaved(node, Misbehaviour::Oversized)).await.ok();
             }
         });
@@ -147,7 +147,7 @@ impl Driver {
         let writer = tokio::spawn(async move {
             let ended = write_frames(queue, stream, &shared.tally).await;
             tracing::debug!(%node, %ended, "the stream to a validator closed");
-            // An error means that the network has stopped.
+            // Sending fails only if the network has stopped, so the error can be ignored.
             notices.send(Notice::WriterEnded(node, connection)).await.ok();
         });
         peer.link = Link::Open(connection, writer.abort_handle());

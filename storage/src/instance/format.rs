@@ -1,4 +1,4 @@
-//! The format numbers that an instance may have.
+//! The range of on-disk format versions that this release supports for a RocksDB database.
 
 use crate::error::StorageError;
 use std::path::Path;
@@ -10,7 +10,7 @@ pub(crate) const FORMAT_KEY: &[u8] = b"format";
 pub(crate) struct FormatRange {
     /// The oldest format that this version reads.
     pub(crate) oldest: u32,
-    /// The format of a new instance.
+    /// The format in which a new database is created.
     pub(crate) required: u32,
     /// The newest format that this version reads.
     pub(crate) newest: u32,

@@ -15,7 +15,7 @@ use witan_types::codec::encode_onto;
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{Height, Key, Wire};
 
-/// An item of a block's changes.
+/// The stored form of one state change in a block.
 #[derive(BorshSerialize, BorshDeserialize)]
 struct Change {
     key: Key,
@@ -70,8 +70,8 @@ impl LedgerStore {
         shares_values
     }
 
-    /// Calls `visit` for each user key that the block at `height` changed, in ascending order, until `visit` breaks. It
-    /// receives the new entry, or `None` for a deletion.
+    /// Calls `visit` for each user key that the block at `height` changed, in ascending order, until `visit` breaks.
+    /// `visit` also receives the key's new entry, or `None` for a deletion.
     pub fn visit_changes(&self, height: Height, visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>) {
         self.or_report(self.snapshot().try_visit_changes(height, visit));
     }

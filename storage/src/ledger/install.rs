@@ -26,8 +26,9 @@ use witan_types::action::{GENERATIONS_PROTOCOL, REPAIRS_PROTOCOL};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
 
-/// Entries are sorted in runs of about this much memory, and each run becomes one table file per column family. That
-/// bypasses the write-ahead log and the memtables.
+/// A snapshot's entries are buffered until they take about this many bytes of memory. They are then sorted and written
+/// as one table file per column family. RocksDB ingests these files directly, bypassing its write-ahead log and
+/// memtables.
 const RUN_BYTES: usize = 64 * 1024 * 1024;
 /// The bytes of memory that a buffered entry uses in addition to its key and its encoded value.
 const ENTRY_OVERHEAD: usize = 80;
@@ -44,7 +45,8 @@ pub struct Installer<'a> {
 }
 
 impl LedgerStore {
-    /// Deletes the group's ledger and starts an install. Nothing else may write its blocks until the install ends.
+    /// Deletes the group's ledger and starts installing a snapshot. Nothing else may write the group's blocks until the
+    /// install ends.
     ///
     /// # Errors
     /// If the disk fails.
@@ -84,7 +86,7 @@ impl LedgerStore {
         let table = self.table_path();
         remove_if_present(&table).map_err(|error| StorageError::from_io(&error, &table))?;
         self.instance.write(self.deletion()?, true)?;
-        // Compact now to free the disk space of the deleted data, which the next install needs.
+        // Compact now, because the next install needs the disk space that the deleted data still occupies.
         let (start, end) = keys::group_range(self.group);
         for family in [STATE, HISTORY] {
             self.instance.db().compact_range_cf(self.instance.family(family), Some(&start), Some(&end));
@@ -92,8 +94,9 @@ impl LedgerStore {
         Ok(())
     }
 
-    /// Deletes the state tree's checkpoint, and returns a batch that deletes the rest of the group's data. The batch
-    /// keeps only the notes of how far the consensus log has reached (see [`LedgerStore::note_recorded`]).
+    /// Deletes the state tree's checkpoint, and returns a batch that deletes the rest of the group's data. Only the
+    /// stored sequence numbers of the consensus log are kept. They are used to detect that the log has lost records
+    /// (see [`LedgerStore::note_recorded`]).
     fn deletion(&self) -> Result<WriteBatch, StorageError> {
         self.pages()?.discard()?;
         self.instance.floors().set(self.group, 0);
@@ -181,8 +184,8 @@ impl Installer<'_> {
         let versions = run.iter().filter(|(key, ..)| !key.is_reserved());
         let history =
             versions.map(|(key, height, entry)| (keys::history(store.group, key, *height), entry.as_slice()));
-        // RocksDB refuses an empty table file, so write the state table only if the run has keys, and the history table
-        // only if it has user keys. User keys sort after all others, so checking the last key is enough.
+        // RocksDB refuses an empty table file, so write the state table only if `run` has any entries, and the history
+        // table only if `run` has user keys. User keys sort after all others, so checking the last key is enough.
         let has_versions = run.last().map(|(key, ..)| !key.is_reserved());
         has_versions
             .map_or(Ok(()), |_| store.ingest((STATE, Shape::State), state))

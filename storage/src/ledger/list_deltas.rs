@@ -7,7 +7,7 @@ use witan_ledger::{Entry, Store as _, Value, Version};
 use witan_types::Key;
 use witan_types::codec::bounded;
 
-/// Smaller lists are stored in full, so that reading them needs no earlier versions.
+/// A list smaller than this many bytes is always stored in full, so that reading it needs no earlier versions.
 const MIN_DELTA_LIST_BYTES: usize = 1024;
 /// A list is stored in full whenever its length reaches a new multiple of `FULL_LIST_INTERVAL`. This bounds the number
 /// of deltas that a read must apply.
@@ -50,7 +50,8 @@ impl ListDelta {
 }
 
 impl LedgerStore {
-    /// The delta from the key's stored list to `entry`, or `None` if `entry` must be stored in full.
+    /// Returns the items that `entry` appends to the list currently stored under `key`. Returns `None` if `entry` must
+    /// be stored in full.
     pub(super) fn list_delta(&self, key: &Key, entry: &Entry) -> Option<ListDelta> {
         let Value::List(items) = &entry.value else { return None };
         if entry.size() < MIN_DELTA_LIST_BYTES {

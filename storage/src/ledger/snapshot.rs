@@ -15,7 +15,8 @@ use std::sync::Arc;
 use witan_ledger::{Entry, Receipt, Store};
 use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId, Wire};
 
-/// A point-in-time view of one group's ledger. Drop it soon: compaction cannot free the data that it sees.
+/// A point-in-time view of one group's ledger. Drop the snapshot soon, because RocksDB's compaction cannot free any
+/// data that the snapshot can still read.
 pub struct LedgerSnapshot<'a> {
     pub(super) store: &'a LedgerStore,
     snapshot: Arc<SnapshotWithThreadMode<'a, DB>>,
@@ -35,7 +36,7 @@ impl LedgerStore {
 }
 
 impl<'a> LedgerSnapshot<'a> {
-    /// Another group's ledger in the same database at the same moment.
+    /// Returns a view of another group's ledger, `store`, as of the same moment as this snapshot.
     ///
     /// # Panics
     /// If `store` belongs to another database.

@@ -25,7 +25,7 @@ impl LedgerStore {
     }
 
     fn read_transaction(&self, id: &TxId) -> Result<Option<(Height, Receipt)>, StorageError> {
-        // Most lookups miss, and need no snapshot.
+        // Most lookups find nothing, so take a RocksDB snapshot only after the index has returned a location.
         let location = self.instance.get(TRANSACTIONS, &keys::transaction(self.group, id))?;
         location.map_or(Ok(None), |location| self.snapshot().read_transaction(id, &location))
     }
