@@ -131,9 +131,9 @@ impl Backoff {
         if fanout.collects() { delay.max(shortest) } else { shortest }
     }
 
-    /// While retransmissions are backed off, raises a view timeout to at least twice the retransmission delay. Members
-    /// then have time to bypass a faulty collector by broadcasting their votes. Otherwise a slow group would time out
-    /// after every block, and view changes are its most expensive operation.
+    /// If retransmissions are backed off and `leader` collects votes, raises a view timeout to at least twice the
+    /// retransmission delay. Members then have time to bypass a faulty collector by broadcasting their votes. Otherwise
+    /// a slow group would time out after every block, and view changes are its most expensive operation.
     pub(crate) fn extend(
         &self,
         setup: &Setup,

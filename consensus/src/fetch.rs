@@ -19,7 +19,8 @@ use witan_types::{Block, BlockId, Header, Height, SignerSet, ValidatorIndex};
 pub const MAX_FETCHED_BLOCKS: usize = 16;
 /// The maximum number of blocks that are buffered while an ancestor is missing, not counting blocks in the write-ahead
 /// log. A member that lags further behind gets the older blocks from peers' ledgers, through its host. If no ledger has
-/// them yet, `missing_in_gap` fetches them from peers' engines.
+/// them yet, the member first learns the ids of all blocks in the gap, and then fetches the blocks from peers' engines
+/// (see `missing_in_gap`).
 const MAX_DETACHED_BLOCKS: usize = 128;
 /// The maximum number of evicted blocks whose ids are remembered. A member that lacks more blocks than this can catch
 /// up only from peers' ledgers.

@@ -54,8 +54,8 @@ impl HotStuff {
     /// The locked round to declare to the remote signer along with `vote`.
     ///
     /// A vote locks on the round of its block's parent. That round is not logged, so this returns an upper bound on it.
-    /// If this member has timed out since voting, the bound is capped at the QC round that the timeout reports, because
-    /// the signer refuses a timeout whose QC is below the lock.
+    /// The bound must not exceed the QC round in any later timeout, or the signer would refuse that timeout. If this
+    /// member has timed out since voting, the bound is therefore capped at the QC round that the timeout reports.
     fn lock_of(&self, vote: &Vote) -> Round {
         let later = self.state.last_timeout.as_ref().filter(|timeout| timeout.round >= vote.round);
         let reported = later.map_or(Round::MAX, |timeout| timeout.high_qc.round);

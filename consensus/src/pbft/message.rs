@@ -38,8 +38,8 @@ pub enum Message {
     /// A prepared certificate, which the leader of a large group forms from the members' prepares. It is never sent to
     /// peers that run release 0.1.1 or older, because they cannot decode this variant.
     Prepared(PreparedCertificate),
-    /// Evidence that a leader equivocated: the leader's prepare for a block other than the decided block. A member
-    /// forwards this prepare only in large groups, and only to peers that support vote collection by the leader.
+    /// A leader's prepare that conflicts with the decided block, forwarded so that peers can detect equivocation. A
+    /// member forwards it only in large groups, and only to peers that take part in vote collection.
     Rival(Vote),
 }
 

@@ -500,7 +500,7 @@ impl Pbft {
     }
 
     /// Handles a certificate that proves a block final. That block becomes the `target` that this member will decide,
-    /// unless a higher final block is already known.
+    /// if it is higher than every final block known so far.
     fn on_final(&mut self, certificate: FinalCertificate) {
         if self.matches_base(&certificate) {
             let (block, holders) = (certificate.point(), certificate.holders());

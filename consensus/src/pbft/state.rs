@@ -49,10 +49,10 @@ pub(super) struct Recorded<T> {
 /// This member's votes at one height.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Slot {
+    /// This member's last prepare at this height.
+    pub(super) prepare: Option<Recorded<Prepare>>,
     /// This member's last commit vote at this height. The record includes the prepared certificate that justified the
     /// vote, which is the member's highest-view certificate for the height.
-    pub(super) prepare: Option<Recorded<Prepare>>,
-    /// The last commit vote, which has this member's highest-view prepared certificate for the height.
     pub(super) commit: Option<Recorded<Commit>>,
 }
 

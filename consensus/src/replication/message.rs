@@ -45,7 +45,7 @@ pub enum Message<B> {
     /// Like `Accepted`, but also asks the leader to retransmit the blocks after this one. An acceptor sends it when it
     /// receives an `Accept` and lacks some of the preceding blocks.
     Missing(B, Point),
-    /// The blocks that the leader of this ballot proposed are chosen up to the given height.
+    /// The chain of this ballot's leader is chosen up to the given height.
     Chosen(B, Height),
     /// The sender has promised this higher ballot.
     Preempted(B),

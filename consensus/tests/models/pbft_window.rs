@@ -26,8 +26,8 @@ const HEIGHTS: usize = 2;
 const WINDOW: usize = 1;
 const VIEWS: u8 = 3;
 
-/// A block's id. The initial block has id 0. The block that is proposed in view `v` with parent `b` has id `4b + v +
-/// 1`.
+/// A block's id. The initial block has id 0. The block that is proposed in view `v` with parent `b` has id
+/// `4b + v + 1`.
 type Id = u8;
 /// A prepared certificate: its view and block.
 type Certificate = (u8, Id);
