@@ -114,7 +114,8 @@ impl Members {
 /// unknown request.
 pub(crate) const STATE_SYNC: &str = "state-sync";
 /// Another name for the request protocol, like [`STATE_SYNC`]. A node advertises this name to show that it understands
-/// the requests that confirm a transaction's outcome, such as whether the transaction has expired.
+/// the requests that confirm a transaction's outcome, such as whether the transaction has expired, and disk-space
+/// queries.
 pub(crate) const OUTCOMES: &str = "outcomes";
 pub(crate) const KADEMLIA: &str = "kad";
 /// Prefix of the protocol name by which a node announces its newest supported protocol version.

@@ -338,7 +338,8 @@ pub struct PeerInfo {
     /// Whether the peer has announced that it understands state sync requests.
     pub state_sync: bool,
     /// Whether the peer has announced that it understands requests to confirm a transaction's outcome: whether the
-    /// transaction has expired, and the final versions of the keys that it read.
+    /// transaction has expired, and the final versions of the keys that it read. Disk-space queries are also sent only
+    /// to peers with this flag, because older releases penalize them.
     pub outcomes: bool,
     /// The newest protocol version that the peer supports, once it has identified itself.
     pub protocol: Option<u32>,

@@ -25,8 +25,7 @@ pub fn start_ms(generation: u32) -> u64 {
     ORIGIN_MS.saturating_add(u64::from(generation).saturating_mul(1_000))
 }
 
-/// Returns the first epoch of `generation`, which is `generation` times 2^20. All epochs of earlier generations are
-/// lower.
+/// Returns `generation` times 2^20, an epoch number that no earlier generation has reached.
 pub fn first_epoch(generation: u32) -> Epoch {
     Epoch(u64::from(generation) << EPOCH_BITS)
 }

@@ -271,8 +271,8 @@ pub enum Op {
         /// Its new value.
         value: ForcedValue,
     },
-    /// Sets a contract's code and admin without running the code. The signer must be the `forcing_account` named in a
-    /// devnet's genesis.
+    /// Sets a contract's code and admin without running the code. The signer must be a devnet's forcing account, which
+    /// is the first account in the genesis `balances`.
     ForceContract {
         /// The contract, which need not exist.
         contract: Account,
@@ -433,8 +433,8 @@ impl Transaction {
         }
     }
 
-    /// The action (a change to validators, engines or permissions) that this transaction approves. Returns `None`
-    /// unless that approval is the transaction's only content.
+    /// The governance action that this transaction approves. Returns `None` unless that approval is the transaction's
+    /// only content.
     pub fn action(&self) -> Option<&crate::Action> {
         match &self.approves()?.kind {
             crate::ChangeKind::Action(action) => Some(action),

@@ -43,9 +43,9 @@ impl Driver {
         }
     }
 
-    /// Subscribes to the sealed headers of this node's own groups while a non-validator is connected, and unsubscribes
-    /// otherwise. A non-validator may depend on this node to forward the headers. Validators do not, because they are
-    /// all connected directly to the publisher.
+    /// Subscribes to the sealed headers of this node's own groups while a peer without a validator link is connected,
+    /// and unsubscribes otherwise. Such a peer may depend on this node to forward the headers. Validators do not,
+    /// because they are all connected directly to the publisher.
     pub(super) fn update_header_subscriptions(&mut self) {
         let needed = self.peers.values().any(|peer| !self.members.partners.contains(&peer.id));
         if std::mem::replace(&mut self.forwards_headers, needed) == needed {

@@ -126,8 +126,8 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
             let set =
                 instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())));
             *old = Limit { is_uncertain: set.is_err(), ..new };
-            // Continue with the other families after an error. On a full disk, RocksDB reports an error because it
-            // cannot save its options file, but it may still have applied the limit.
+            // Continue with the other families after an error, because each needs its limit. On a full disk, RocksDB
+            // reports an error because it cannot save its options file, but it may still have applied the limit.
             result = result.and(set);
         }
     }

@@ -14,8 +14,8 @@ use std::ops::ControlFlow;
 use witan_ledger::{BlockCommit, Entry, Value};
 use witan_types::{Block, Height, IdentifiedTransaction, Key, Op, Signature};
 
-/// The first bytes of a block stored in this format. The other formats start with a length prefix or with the [shared
-/// values](super::shared_values) tag, and neither can equal these bytes.
+/// The first bytes of a block stored in this format. The other formats start with a length prefix or with the tag of
+/// [`super::shared_values`], and neither can equal these bytes.
 pub(super) const TAG: [u8; 4] = [0xFE, 0xFF, 0xFF, 0xFF];
 /// A hole is the number stored in place of omitted bytes. `END` ends the block, and `SIGNATURE` stands for the next
 /// signature. Any other number is the index of the change that holds the omitted value.

@@ -129,7 +129,7 @@ fn is_truncated(log: &[u8], at: usize) -> bool {
 }
 
 /// Whether the fragment at `at` overlaps a disk sector that reads as all zeros. In the first sector, only the bytes
-/// from `at` onward are checked, because the earlier bytes belong to the previous record.
+/// from `at` onward are checked, because the earlier bytes are not part of this fragment.
 fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     let end =
         Header::read(log, at).filter(|header| header.is_well_formed()).map_or(at + HEADER_BYTES, Header::end);

@@ -33,7 +33,7 @@ macro_rules! causes {
         }
 
         impl CallCause {
-            /// All causes, in declaration order.
+            /// All causes, in the order of their encoded tags.
             pub const ALL: &[CallCause] = &[$(CallCause::$variant),*];
 
             /// The cause's name in the API.
