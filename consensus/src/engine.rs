@@ -60,8 +60,8 @@ pub struct Setup {
     /// The block from which the epoch starts. The engine treats it as a block of round (or view, or term) 0, even if
     /// its header records a different number.
     pub base: Header,
-    /// The newest block that is sealed (a quorum has signed its execution result) and locally durable, initially
-    /// `base`. It is the root of the block tree.
+    /// The root of the block tree: the newest block that is both sealed and locally durable. A block is sealed once a
+    /// quorum has signed its execution result. When an epoch starts, this field equals `base`.
     pub stable: Header,
     /// A quorum's signatures on the execution result of `stable`. The engine can send them to peers as proof that the
     /// block is final. `None` if `stable` is the epoch's base block.

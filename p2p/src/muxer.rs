@@ -112,7 +112,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
     ) -> Poll<Result<StreamMuxerEvent, ConnectionError>> {
         if let Poll::Ready(stream) = self.poll_connection(cx) {
             self.inbound.push_back(stream?);
-            // libp2p calls every method from one task, so this wake-up also makes it call `poll_inbound`.
+            // Only `poll_inbound` delivers the queued stream. libp2p calls it from this same task, so wake the task.
             cx.waker().wake_by_ref();
         }
         Poll::Pending

@@ -211,7 +211,7 @@ pub(crate) fn sealed_block() -> SealedBlock {
     SealedBlock { block: block(), seal: seal() }
 }
 
-/// The list whose third leaf [`list_proof`] proves.
+/// A sample Merkle list. [`list_proof`] is the proof of its third leaf.
 pub(crate) fn leaves() -> Vec<Hash> {
     ["a", "b", "c", "d", "e"].map(hash).to_vec()
 }
