@@ -39,21 +39,27 @@ const MAX_DECIDED: usize = 64;
 /// A proposal counts as prefetched up to this many blocks above the tip, so that a false height cannot stop prefetching.
 const PREFETCH_AHEAD: u64 = 16;
 
+/// The parts that start empty in each epoch.
+#[derive(Debug, Default)]
+struct EpochState {
+    batch_fetcher: BatchFetcher,
+    validator: BlockValidator,
+    collection: Collection,
+    lazy: Lazy,
+    logged: LoggedBlocks,
+}
+
 #[derive(Debug)]
 pub(crate) struct Pipeline<S> {
     cx: Context<S>,
     screening: Screening,
     pool: Pool,
     batches: Batches,
-    batch_fetcher: BatchFetcher,
     proposer: Proposer,
-    validator: BlockValidator,
+    epoch: EpochState,
     sealing: Sealing,
-    collection: Collection,
-    lazy: Lazy,
     writes: WriteQueue,
     inbox: Inbox,
-    logged: LoggedBlocks,
     outbox: Outbox,
     block_fetcher: BlockFetcher,
     quota: ServeQuota,
@@ -92,15 +98,11 @@ impl<S: Store> Pipeline<S> {
             screening,
             pool: Pool::new(mempool),
             batches: Batches::new(min_batch_bytes),
-            batch_fetcher: BatchFetcher::default(),
             proposer: Proposer::new(now),
-            validator: BlockValidator::default(),
+            epoch: EpochState::default(),
             sealing: Sealing::new(cx.ledger.store().sealed_tip()),
-            collection: Collection::default(),
-            lazy: Lazy::default(),
             writes: WriteQueue::default(),
             inbox: Inbox::default(),
-            logged: LoggedBlocks::default(),
             outbox: Outbox::new(&cx.directory, &cx.members),
             block_fetcher: BlockFetcher::default(),
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
@@ -306,7 +308,7 @@ impl<S: Store> Pipeline<S> {
         match message {
             Message::Heartbeat(heartbeat) => return self.on_heartbeat(step, from, (heartbeat, arrival)),
             Message::Shares { again, shares } => {
-                self.lazy.want(shares.last().map_or(0, |share| share.outcome.height));
+                self.epoch.lazy.want(shares.last().map_or(0, |share| share.outcome.height));
                 self.sealing.on_shares(&self.cx, step, from, again, shares);
                 self.seal_ready(step);
             }
@@ -330,7 +332,7 @@ impl<S: Store> Pipeline<S> {
             }
             Message::BatchReady(held) => self.batches.on_certificate(&self.cx.ledger, step.now.tick, held),
             Message::Batches(lists) => {
-                if self.batch_fetcher.on_response(&self.cx, step, &mut self.batches, from, lists) {
+                if self.epoch.batch_fetcher.on_response(&self.cx, step, &mut self.batches, from, lists) {
                     self.execute_decided(step);
                 }
             }
@@ -367,7 +369,8 @@ impl<S: Store> Pipeline<S> {
             Message::BatchesRequest(digests) if is_member => {
                 let digests =
                     if self.quota.charge(now.tick, is_member, to, 0) { digests.as_slice() } else { &[] };
-                let (lists, cost) = self.batch_fetcher.serve(&self.cx.ledger, &self.batches, to, digests);
+                let (lists, cost) =
+                    self.epoch.batch_fetcher.serve(&self.cx.ledger, &self.batches, to, digests);
                 (Message::Batches(lists), cost)
             }
             _ => return Message::Accepted,
@@ -378,7 +381,7 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_request_failed(&mut self, step: &mut Step, node: &NodeId) {
         self.block_fetcher.on_failure(step.now, node);
-        self.batch_fetcher.on_failure(&self.cx, step, &self.batches, node);
+        self.epoch.batch_fetcher.on_failure(&self.cx, step, &self.batches, node);
     }
 
     pub(crate) fn on_peer_up(&mut self, step: &mut Step, node: NodeId) {
@@ -412,7 +415,7 @@ impl<S: Store> Pipeline<S> {
             Timer::Heartbeat => self.on_heartbeat_timer(step),
             Timer::Gather => self.batches.flush_if_due(&self.cx, step, &mut self.pool),
             Timer::Due => self.proposer.on_due_timer(),
-            Timer::Seal => self.collection.on_timer(&self.cx, step, &self.sealing),
+            Timer::Seal => self.epoch.collection.on_timer(&self.cx, step, &self.sealing),
             // Every step checks whether to propose, and the replica handles the timers that involve the engine.
             Timer::Propose
             | Timer::Engine(_)
@@ -436,7 +439,7 @@ impl<S: Store> Pipeline<S> {
             self.sealing.retransmit(step);
         }
         self.pool.on_heartbeat(&self.cx, step);
-        self.batch_fetcher.on_heartbeat();
+        self.epoch.batch_fetcher.on_heartbeat();
         self.batches.on_heartbeat(&self.cx, step, &mut self.pool);
         self.execute_decided(step);
         step.effects.relays.extend(self.outbox.retransmit(&self.cx.ledger, &self.inbox.take_missed_acks()));
@@ -459,20 +462,20 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_shutdown(&mut self, step: &mut Step) {
         self.pool.on_shutdown(&self.cx, step);
-        self.lazy.on_pause(false);
+        self.epoch.lazy.on_pause(false);
     }
 }
 
 /// The engine's outputs and requests.
 impl<S: Store> Pipeline<S> {
     pub(crate) fn validator(&mut self) -> &mut BlockValidator {
-        &mut self.validator
+        &mut self.epoch.validator
     }
 
     pub(crate) fn validate(&mut self, step: &mut Step, block: Arc<Block>) -> Option<(BlockId, Verdict)> {
         self.prefetch(&block);
         self.pool.on_proposed(block.header.height, &block.payload);
-        self.validator.validate(&self.cx, step, self.batches.store(), &mut self.proposer, block)
+        self.epoch.validator.validate(&self.cx, step, self.batches.store(), &mut self.proposer, block)
     }
 
     pub(crate) fn on_turn(&mut self, now: Now, turn: Turn) {
@@ -497,7 +500,7 @@ impl<S: Store> Pipeline<S> {
     }
 
     pub(crate) fn await_seal(&mut self, step: &mut Step) {
-        self.collection.await_seal(&self.cx, step, &self.sealing);
+        self.epoch.collection.await_seal(&self.cx, step, &self.sealing);
     }
 
     /// Records the term and leader of a crash-fault group.
@@ -534,7 +537,7 @@ impl<S: Store> Pipeline<S> {
                 return;
             }
             let Some(inlined) = self.batches.inline(&self.cx.ledger, &block) else {
-                return self.batch_fetcher.request(&self.cx, step, &self.batches);
+                return self.epoch.batch_fetcher.request(&self.cx, step, &self.batches);
             };
             self.batches.pop_decided();
             self.batches.mark_executed(&self.cx, &block, &inlined);
@@ -544,7 +547,7 @@ impl<S: Store> Pipeline<S> {
             }
             self.seal_ready(step);
         }
-        self.batch_fetcher.cancel(step.now);
+        self.epoch.batch_fetcher.cancel(step.now);
     }
 
     /// Starts reading the state tree's pages for a block, once for each height.
@@ -570,9 +573,9 @@ impl<S: Store> Pipeline<S> {
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
         let changes = self.pool.on_executed(&self.cx, step.now, &executed);
         self.inbox.on_executed(&self.cx.ledger);
-        self.logged.refresh(&self.cx);
+        self.epoch.logged.refresh(&self.cx);
         self.proposer.on_executed(step.now, header, &changes);
-        self.validator.on_executed(header.height);
+        self.epoch.validator.on_executed(header.height);
         self.batches.on_executed(&self.cx, step, &mut self.pool);
         self.sealing.executed(header.clone(), outcome.clone());
         step.effects.misrouted.extend(changes.misrouted);
@@ -590,7 +593,7 @@ impl<S: Store> Pipeline<S> {
         let (me, key) = self.cx.members.signer().filter(|_| !self.screening.blocks_shares())?;
         if key.is_remote() {
             self.sealing.await_signature(outcome.height);
-            self.lazy.expect(outcome.height);
+            self.epoch.lazy.expect(outcome.height);
             return None;
         }
         let share = SealShare::sign(outcome, me, key);
@@ -600,9 +603,9 @@ impl<S: Store> Pipeline<S> {
 
     fn send_share(&mut self, step: &mut Step, proposer: ValidatorIndex, share: SealShare) {
         if Lazy::applies(&self.cx) {
-            self.lazy.hold(&self.cx, step, share);
+            self.epoch.lazy.hold(&self.cx, step, share);
         } else {
-            self.collection.send_share(&self.cx, step, proposer, share);
+            self.epoch.collection.send_share(&self.cx, step, proposer, share);
         }
     }
 
@@ -620,7 +623,7 @@ impl<S: Store> Pipeline<S> {
 
     /// Assembles and writes every seal that has a quorum of shares, in height order.
     fn seal_ready(&mut self, step: &mut Step) {
-        self.collection.announce(&self.cx, step, &mut self.sealing);
+        self.epoch.collection.announce(&self.cx, step, &mut self.sealing);
         while let Some(sealed) = self.sealing.next_seal(self.cx.members.committee()) {
             self.write_seal(step, sealed);
         }

@@ -75,7 +75,7 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn stop_voting(&mut self) {
         self.cx.members.stop_signing();
-        (self.cx.has_engine, self.screening, self.lazy) = Default::default();
+        (self.cx.has_engine, self.screening, self.epoch.lazy) = Default::default();
     }
 
     pub(crate) fn is_halted(&self) -> bool {
@@ -123,28 +123,29 @@ impl<S: Store> Pipeline<S> {
 
     /// For each source group, the highest `count` of an envelope that this group may still execute.
     pub(crate) fn waiting(&self, count: fn(&Contents) -> u64) -> BTreeMap<GroupId, u64> {
-        let logged = self.logged.envelopes().filter(|it| !self.cx.directory.is_dropped(&it.seal.outcome));
+        let logged =
+            self.epoch.logged.envelopes().filter(|it| !self.cx.directory.is_dropped(&it.seal.outcome));
         self.inbox.highest(logged, count)
     }
 
     /// Tracks the blocks in the records with which the epoch's engine will start.
     pub(crate) fn restore_logged(&mut self, records: &Records) {
-        self.logged.extend(&self.cx, records.blocks(self.cx.members.entry().engine), false);
+        self.epoch.logged.extend(&self.cx, records.blocks(self.cx.members.entry().engine), false);
     }
 
     pub(crate) fn on_logged(&mut self, blocks: Vec<Arc<Block>>) {
-        self.logged.extend(&self.cx, blocks, true);
+        self.epoch.logged.extend(&self.cx, blocks, true);
     }
 
     /// Checks the logged blocks against a new directory.
     pub(crate) fn check_logged(&mut self, now: Now) {
         let has_quorum = self.reaches_quorum(now);
-        self.logged.on_directory(&self.cx, has_quorum);
+        self.epoch.logged.on_directory(&self.cx, has_quorum);
     }
 
     /// Whether the consensus log depends on a block that another group's recovery has dropped.
     pub(crate) fn has_outdated_log(&self) -> bool {
-        self.logged.depends_on_dropped()
+        self.epoch.logged.depends_on_dropped()
     }
 
     /// Whether the engine gets neither messages nor timeouts.
@@ -206,7 +207,7 @@ impl<S: Store> Pipeline<S> {
         self.cx.peers.sync_with(&mut self.cx.members);
         self.set_directory(Arc::clone(&self.cx.directory));
         (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
-        (self.validator, self.batch_fetcher, self.logged, self.collection, self.lazy) = Default::default();
+        self.epoch = super::EpochState::default();
         self.doubt_position(step.now);
         self.batches.on_epoch(&self.cx, step, &mut self.pool);
         self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };

@@ -11,13 +11,13 @@ use witan_types::{Height, NodeId};
 impl<S: Store> Pipeline<S> {
     /// The delayed shares, if this group delays any.
     pub(crate) fn lazy(&self) -> Option<&Lazy> {
-        Lazy::applies(&self.cx).then_some(&self.lazy)
+        Lazy::applies(&self.cx).then_some(&self.epoch.lazy)
     }
 
     /// Notes that a node waits for the next blocks. `None` stands for an unknown non-member.
     pub(crate) fn on_awaited(&mut self, step: &Step, node: Option<NodeId>) {
         if Lazy::applies(&self.cx) {
-            self.lazy.on_awaited(&self.cx, step.now.tick, node);
+            self.epoch.lazy.on_awaited(&self.cx, step.now.tick, node);
         }
     }
 
@@ -28,20 +28,20 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_seal_awaited(&mut self, height: Height) {
         if !self.cx.mutant.is(PlantedFault::ClientsWaitForTimer) {
-            self.lazy.want(height.min(self.cx.ledger.tip().height));
+            self.epoch.lazy.want(height.min(self.cx.ledger.tip().height));
         }
     }
 
     pub(crate) fn on_lazy_timer(&mut self, timer: &Timer, has_undecided: bool) {
         let keeps_tail = self.cx.mutant.is(PlantedFault::IdleTailStaysUnsealed);
         match timer {
-            Timer::Pause => self.lazy.on_pause(has_undecided || keeps_tail),
+            Timer::Pause => self.epoch.lazy.on_pause(has_undecided || keeps_tail),
             _ if keeps_tail => {}
-            _ => self.lazy.want_all(),
+            _ => self.epoch.lazy.want_all(),
         }
     }
 
     pub(crate) fn flush_shares(&mut self, step: &mut Step) {
-        self.lazy.flush(step);
+        self.epoch.lazy.flush(step);
     }
 }
