@@ -6,7 +6,8 @@ pub mod preflight;
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
-    ExpensiveReads, Handles, MAX_STRICT_READS, NodeBackend, Stores, StrictRead, serve_strict_reads,
+    ExpensiveReads, Handles, MAX_STRICT_READS, NodeBackend, Stores, StrictRead, UnguardedStores,
+    serve_strict_reads,
 };
 use crate::api::peer_queries;
 use crate::api::{gauges, readiness_log, rejoin, space_watch};
@@ -499,7 +500,7 @@ impl Starting<'_> {
             chain: self.genesis.chain(),
             incarnation: self.incarnation,
             shared: Arc::clone(shared),
-            stores: Stores::new(storage, topology),
+            stores: Stores::new(storage, topology.clone()),
             remote: Arc::new(elsewhere),
             expensive: ExpensiveReads::new(),
             commands: peer_verifier.commands.clone(),
@@ -524,7 +525,7 @@ impl Starting<'_> {
             )),
             disk,
         };
-        Ok(NodeBackend::new(ledgers, handles))
+        Ok(NodeBackend::new(ledgers, UnguardedStores::new(storage, topology), handles))
     }
 
     /// Starts the admin socket. The node works without it, so a failure is only logged.

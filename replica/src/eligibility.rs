@@ -68,6 +68,8 @@ pub enum Withheld {
     Closed,
     /// The ledger's blocks are valid, but its tip is not the group's current state.
     CatchingUp,
+    /// The replica has heard too few peers since it opened to tell whether it is behind.
+    Unconfirmed,
 }
 
 impl Facts {
@@ -116,7 +118,7 @@ impl Eligibility {
     /// Whether this node may answer from a group's stored blocks, and from its state at a given height.
     ///
     /// # Errors
-    /// The reason why not, which is never [`Withheld::CatchingUp`].
+    /// The reason why not, which is [`Withheld::Abandoned`] or [`Withheld::Closed`].
     pub fn may_serve_history(&self, group: GroupId) -> Result<(), Withheld> {
         if self.is_abandoned(group) {
             Err(Withheld::Abandoned)
@@ -135,6 +137,16 @@ impl Eligibility {
         self.may_serve_history(group)?;
         let is_behind = self.joining.contains(&group) || self.entry(group).facts.position == Position::Behind;
         if is_behind { Err(Withheld::CatchingUp) } else { Ok(()) }
+    }
+
+    /// Whether this node may prove values as a group's latest. A proof cannot carry the flag of a possibly stale read.
+    ///
+    /// # Errors
+    /// The reason why not.
+    pub fn may_prove_latest(&self, group: GroupId) -> Result<(), Withheld> {
+        self.may_serve_latest(group)?;
+        let is_unconfirmed = self.groups.get(&group).is_some_and(|it| it.facts.position == Position::Unknown);
+        if is_unconfirmed { Err(Withheld::Unconfirmed) } else { Ok(()) }
     }
 
     /// Whether a peer counts toward a group's quorum, and may answer for it.

@@ -27,7 +27,7 @@ mod tracker;
 mod views;
 
 pub(crate) use expensive::ExpensiveReads;
-pub(crate) use ledgers::{Ledgers, Stores};
+pub(crate) use ledgers::{Ledgers, Stores, UnguardedStores};
 pub(crate) use strict::{MAX_STRICT_READS, StrictRead, serve_strict_reads};
 
 use crate::chaos::faults::Faults;
@@ -36,7 +36,7 @@ use crate::ingress::client_signatures::ClientVerifier;
 use crate::ingress::signatures::Signatures;
 use crate::runtime::Command;
 use contracts::Contracts;
-use diagnosis::{Diagnosis, LockCache};
+use diagnosis::Diagnosis;
 use jsonrpsee::core::async_trait;
 use ledgers::with_retries;
 use proofs::Prover;
@@ -111,10 +111,10 @@ pub(crate) struct NodeBackend {
 }
 
 impl NodeBackend {
-    pub(crate) fn new(ledgers: Ledgers, handles: Handles) -> NodeBackend {
-        let Handles { name, node_key, mempool, network, signatures, commands, log, disk, faults, .. } =
-            handles;
+    pub(crate) fn new(ledgers: Ledgers, unguarded: UnguardedStores, handles: Handles) -> NodeBackend {
         let ledgers = Arc::new(ledgers);
+        let diagnosis = Diagnosis::new(Arc::clone(&ledgers), unguarded, &handles);
+        let Handles { node_key, network, signatures, commands, log, disk, faults, .. } = handles;
         let tracker = Arc::new(Tracker { ledgers: Arc::clone(&ledgers), commands: commands.clone() });
         let submitter = Arc::new(Submitter {
             ledgers: Arc::clone(&ledgers),
@@ -139,7 +139,7 @@ impl NodeBackend {
                 commands: commands.clone(),
                 fallback,
             },
-            reader: Reader { ledgers: Arc::clone(&ledgers), log: log.clone() },
+            reader: Reader { ledgers: Arc::clone(&ledgers), log },
             prover: Prover { ledgers: Arc::clone(&ledgers), tracker: Arc::clone(&tracker) },
             simulator: Simulator {
                 ledgers: Arc::clone(&ledgers),
@@ -148,16 +148,7 @@ impl NodeBackend {
                 trials: simulate::trials(),
             },
             contracts: Contracts { ledgers: Arc::clone(&ledgers), cache: Default::default() },
-            diagnosis: Diagnosis {
-                ledgers: Arc::clone(&ledgers),
-                name,
-                mempool,
-                network: network.clone(),
-                disk: Arc::clone(&disk),
-                faults: Arc::clone(&faults),
-                log,
-                lock_cache: LockCache::default(),
-            },
+            diagnosis,
             departures: departures::DepartureCache::default(),
             ledgers,
             tracker,

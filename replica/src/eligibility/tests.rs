@@ -1,7 +1,7 @@
 use super::*;
 use Abstention::{NoEngine, NoSigner, OutdatedLog, Paused, SlowDisk, Stranded};
 use Input::{Close, Join, Retire, Root, Shard};
-use Withheld::{Abandoned, CatchingUp, Closed};
+use Withheld::{Abandoned, CatchingUp, Closed, Unconfirmed};
 use witan_types::Hash;
 
 const SHARD: GroupId = GroupId(1);
@@ -41,7 +41,7 @@ fn every_verdict_follows_from_the_facts() {
     let lost = Facts { is_abandoned: true, ..well() };
     let shut_out = Root(Facts { hides_shard_recoveries: true, ..well() });
     let abandoned = Some(Abstention::Abandoned);
-    // The inputs, why the shard does not vote, why its latest state is withheld, and whether a peer counts.
+    // The inputs, why the shard does not vote, why its latest proofs are withheld, and whether a peer counts.
     let table = [
         (vec![current], None, None, true),
         (vec![], Some(NoEngine), None, true),
@@ -51,14 +51,14 @@ fn every_verdict_follows_from_the_facts() {
         (vec![Shard(Facts { lacks_signer: true, ..well() })], Some(NoSigner), None, true),
         (vec![Shard(Facts { waits_for_disk: true, ..well() })], Some(SlowDisk), None, true),
         (vec![Shard(Facts { has_outdated_log: true, ..well() })], Some(OutdatedLog), None, true),
-        (vec![unknown], None, None, true),
+        (vec![unknown], None, Some(Unconfirmed), true),
         (vec![behind], None, Some(CatchingUp), true),
         (vec![Join, Close, unknown], None, Some(CatchingUp), true),
         (vec![Join, behind, current], None, None, true),
         (vec![Join, Shard(Facts { position: Position::Level, ..well() })], None, None, true),
-        (vec![unknown, Join], None, None, true),
+        (vec![unknown, Join], None, Some(Unconfirmed), true),
         (vec![current, Close], Some(NoEngine), Some(Closed), true),
-        (vec![current, Close, unknown], None, None, true),
+        (vec![current, Close, unknown], None, Some(Unconfirmed), true),
         (vec![behind, Close, unknown], None, Some(CatchingUp), true),
         (vec![Join, behind, Close, Retire], Some(NoEngine), None, true),
         (vec![Shard(lost)], abandoned, Some(Abandoned), true),
@@ -73,6 +73,8 @@ fn every_verdict_follows_from_the_facts() {
     for (inputs, abstention, withheld, counts) in table {
         let it = after(&inputs);
         assert_eq!(it.may_vote(SHARD).err(), abstention, "{inputs:?}");
+        assert_eq!(it.may_prove_latest(SHARD).err(), withheld, "{inputs:?}");
+        let withheld = withheld.filter(|it| *it != Unconfirmed);
         assert_eq!(it.may_serve_latest(SHARD).err(), withheld, "{inputs:?}");
         assert_eq!(it.may_serve_history(SHARD).err(), withheld.filter(|it| *it != CatchingUp), "{inputs:?}");
         assert_eq!(it.counts(SHARD, PEER), counts, "{inputs:?}");

@@ -69,12 +69,17 @@ impl<S: Store> Pipeline<S> {
             Position::CaughtUp
         } else if self.catch_up.claimed > stored {
             Position::Behind
-        } else if stored > 0 && self.highest_of(now, self.cx.peers.connected()).is_some_and(|it| it <= stored)
-        {
+        } else if stored > 0 && self.is_level_with_peers(now, stored) {
             Position::Level
         } else {
             Position::Unknown
         };
+    }
+
+    /// A group's only member has no peer to wait for, even while it does not vote.
+    fn is_level_with_peers(&self, now: Now, stored: Height) -> bool {
+        let is_alone = self.cx.members.nodes().iter().all(|node| *node == self.cx.members.own_node());
+        self.highest_of(now, self.cx.peers.connected()).map_or(is_alone, |highest| highest <= stored)
     }
 
     /// Runs at an epoch change, since the members that confirmed this replica's position may have been replaced long ago.

@@ -13,6 +13,10 @@ fn verdict(hosts: &Hosts) -> (Result<(), Withheld>, bool) {
     (host.eligibility().may_serve_latest(GROUP), hosts.status(FOLLOWER, GROUP).is_in_touch)
 }
 
+fn may_prove(hosts: &Hosts, at: usize) -> Result<(), Withheld> {
+    hosts.machines[at].host.as_ref().unwrap().eligibility().may_prove_latest(GROUP)
+}
+
 #[test]
 fn an_old_or_empty_ledger_is_withheld_until_it_has_caught_up() {
     for (is_empty, misses_epoch) in [(true, false), (false, false), (false, true)] {
@@ -42,4 +46,17 @@ fn a_node_that_restarts_alone_serves_its_ledger_as_out_of_touch() {
     hosts.stop(&[0, 1, 2, 3, FOLLOWER]);
     hosts.start(&[FOLLOWER]);
     assert_eq!(verdict(&hosts), (Ok(()), false));
+    assert_eq!(may_prove(&hosts, FOLLOWER), Err(Withheld::Unconfirmed));
+    hosts.start(&[0]);
+    assert_eq!(may_prove(&hosts, FOLLOWER), Ok(()));
+}
+
+#[test]
+fn a_sole_member_that_cannot_vote_waits_for_no_peer() {
+    let mut hosts = Hosts::upgraded(&[0], 6);
+    hosts.stop(&[0, 1, 2, 3, FOLLOWER]);
+    hosts.machines[0].logs.clear();
+    hosts.start(&[0]);
+    assert!(hosts.machines[0].host.as_ref().unwrap().eligibility().may_vote(GROUP).is_err());
+    assert_eq!(may_prove(&hosts, 0), Ok(()));
 }

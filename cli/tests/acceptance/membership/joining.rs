@@ -1,6 +1,6 @@
-//! Reads at a node that becomes a member of a shard over a slow link.
+//! Reads at a node that becomes a member of a shard over a slow link, or returns after an outage.
 
-use crate::harness::network::{Testnet, runtime, text_of};
+use crate::harness::network::{DEADLINE, Testnet, runtime, text_of};
 use crate::harness::slots::Slot;
 use crate::harness::wait::{require, until};
 use crate::membership::epochs::{govern, json};
@@ -17,6 +17,46 @@ fn a_joining_node_reports_no_existing_key_as_absent() {
 #[test]
 fn a_rejoining_node_serves_no_value_from_its_old_ledger() {
     runtime().block_on(join(true));
+}
+
+#[test]
+fn a_restarted_node_proves_no_value_as_the_latest_before_it_hears_its_peers() {
+    runtime().block_on(async {
+        let slot = Slot::take();
+        let (mut testnet, _) =
+            Testnet::up(&slot, &["-n", "5", "-s", "2", "--group-nodes", "1=n0+n1+n2+n3"]).await;
+        let (key, names) = (key_in_first_shard(&testnet).await, testnet.names());
+        let put_old = format!("tx put {key} old --wait sealed --rpc {}", testnet.client("n3").url());
+        let old = At::Height(json(&testnet, &put_old).await["height"].as_u64().unwrap());
+        json(&testnet, "testnet stop n3").await;
+        json(&testnet, &format!("tx put {key} new --wait sealed")).await;
+        testnet.network.kill_all().await.unwrap();
+        for name in &names[3..] {
+            testnet.network.start(name).unwrap();
+        }
+        testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
+
+        let (member, outsider, key) = (testnet.client("n3"), testnet.client("n4"), key.as_bytes());
+        let hash_slot = witan_ledger::slot_of(&witan_types::Key(key.to_vec()));
+        let value = member.state(key, At::Latest, true).await.unwrap_err();
+        for error in [value, member.slot(hash_slot, At::Sealed, true).await.unwrap_err()] {
+            assert!(error.to_string().contains("yet to hear from its peers in shard 1"), "{error}");
+        }
+        let past = until("n4 reaches n3", async || Ok(outsider.state(key, old, true).await?)).await;
+        assert_eq!(text_of(past.value).as_deref(), Some("old"));
+        let forwarded = outsider.state(key, At::Latest, true).await.unwrap_err();
+        assert_eq!(forwarded.rpc().map(RpcError::reason), Some("NO_QUORUM"));
+
+        for name in &names[..3] {
+            testnet.network.start(name).unwrap();
+        }
+        until("n3 proves the new value", async || {
+            let value = text_of(member.state(key, At::Latest, true).await?.value);
+            require(value.as_deref() == Some("new"), &value)
+        })
+        .await;
+        testnet.network.down().await.unwrap();
+    });
 }
 
 async fn key_in_first_shard(testnet: &Testnet) -> String {
@@ -63,6 +103,9 @@ async fn join(was_member: bool) {
         }
         if let Ok(block) = client.block(GroupId(1), At::Latest, TransactionDetail::None).await {
             assert!(block.height >= written, "a new subscription would start after block {}", block.height);
+        }
+        if let Ok(block) = client.light_block(GroupId(1), At::Sealed).await {
+            assert!(block.height >= written, "block {} is not the latest", block.height);
         }
         let status = client.status().await?;
         require(has_joined.get() && status.ready, &status)

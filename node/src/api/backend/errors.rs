@@ -2,6 +2,7 @@
 
 use crate::runtime::submission::Refused;
 use witan_rpc::{NotReady, Rejection, RpcError};
+use witan_types::GroupId;
 
 /// The retry delay suggested to a client when a queue or the mempool is full.
 pub(super) const RETRY_AFTER_MS: u64 = 200;
@@ -23,8 +24,21 @@ pub(super) fn reopening() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is reopening a ledger".into() }
 }
 
-pub(super) fn catching_up() -> RpcError {
-    RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is catching up with a shard".into() }
+const CATCHING_UP: &str = "the node is catching up with shard";
+const UNCONFIRMED: &str = "the node has yet to hear from its peers in shard";
+
+pub(super) fn catching_up(shard: GroupId) -> RpcError {
+    RpcError::NotReady { reason: NotReady::Syncing, detail: format!("{CATCHING_UP} {shard}") }
+}
+
+pub(super) fn unconfirmed(shard: GroupId) -> RpcError {
+    let detail = format!("{UNCONFIRMED} {shard}, so it proves values only at a given height");
+    RpcError::NotReady { reason: NotReady::Syncing, detail }
+}
+
+/// Whether an error is [`catching_up`] or [`unconfirmed`].
+pub(super) fn awaits_shard(error: &RpcError) -> bool {
+    matches!(error, RpcError::NotReady { detail, .. } if detail.starts_with(CATCHING_UP) || detail.starts_with(UNCONFIRMED))
 }
 
 pub(super) fn needs_protocol(version: u32) -> RpcError {

@@ -8,7 +8,7 @@ mod stores;
 
 pub(super) use recoveries::lineage;
 pub(super) use retries::with_retries;
-pub(crate) use stores::Stores;
+pub(crate) use stores::{Stores, UnguardedStores};
 
 use super::errors::{catching_up, installing, needs_protocol, not_started};
 use super::expensive::ExpensiveReads;
@@ -85,6 +85,7 @@ impl Ledgers {
     ) -> Result<T, RpcError> {
         self.read(group, |store| {
             self.stores.require_current(&self.stores.verdicts(), group)?;
+            self.require_read_floor(group, store.tip().unwrap_or(0))?;
             read(store)
         })
     }
@@ -106,7 +107,7 @@ impl Ledgers {
     /// Also answers for a closed ledger, so that subscriptions and waiting submissions outlast a rewind.
     pub(crate) fn tips(&self, group: GroupId) -> Result<Tips, RpcError> {
         let tips =
-            self.stores.inspect_unguarded(group, |it| Tips { latest: it.tip(), sealed: it.sealed_tip() });
+            self.stores.unguarded.inspect(group, |it| Tips { latest: it.tip(), sealed: it.sealed_tip() });
         self.require_served(group)?;
         tips.ok_or_else(|| self.remote.not_hosted(group))
     }
@@ -133,11 +134,13 @@ impl Ledgers {
             return self.stored_point(group, at);
         }
         let point = self.read_current(group, |_| self.stored_point(group, at))?;
-        // No read may be older than one that was forwarded. A retired shard gets no further blocks.
-        if point.height < self.remote.read_floor(group) && !self.directory().is_retired(group) {
-            return Err(catching_up());
-        }
-        Ok(point)
+        self.require_read_floor(group, point.height).map(|()| point)
+    }
+
+    /// No read may be older than one that was forwarded. A retired shard is exempt, because it gets no further blocks.
+    fn require_read_floor(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        let is_older = height < self.remote.read_floor(group) && !self.directory().is_retired(group);
+        if is_older { Err(catching_up(group)) } else { Ok(()) }
     }
 
     /// Resolves `at` among this node's blocks, however far behind they are.

@@ -99,6 +99,8 @@ impl Prover {
     }
 
     pub(crate) fn read_light_block(&self, group: GroupId, at: At) -> Result<LightBlockView, RpcError> {
+        // A shard that is catching up has no latest block.
+        self.ledgers.point(group, at)?;
         let point = self.sealed_point(group, at)?;
         let sealed = self.sealed_header(group, point.height)?;
         let links = self.root_links()?;
@@ -308,6 +310,9 @@ impl Prover {
     pub(crate) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
         let group = self.ledgers.server_of(slot);
         let (ledgers, before) = (Arc::clone(&self.ledgers), self.ledgers.stores.verdicts());
+        if prove {
+            self.ledgers.stores.require_confirmed(group, at)?;
+        }
         let point = self.ledgers.point(group, if prove && at == At::Latest { At::Sealed } else { at })?;
         let point = if prove { self.sealed_point(group, At::Height(point.height))? } else { point };
         let at = self.ledgers.require_held(point, slot, at).map(|()| point)?;
@@ -386,6 +391,7 @@ impl Prover {
         self.ledgers.read(group, |store| {
             if at.is_none() {
                 self.ledgers.require_current(group)?;
+                self.ledgers.stores.require_confirmed(group, At::Sealed)?;
             }
             let wanted = at.unwrap_or(at_least);
             let tip = store.sealed_tip();

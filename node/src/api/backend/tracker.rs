@@ -73,10 +73,13 @@ impl Tracker {
     pub(crate) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         self.ledgers.require_served(GroupId::ROOT)?;
         let (stores, before) = (&self.ledgers.stores, self.ledgers.stores.verdicts());
+        let were_current =
+            stores.hosted().into_iter().try_for_each(|group| self.ledgers.require_current(group));
         let found = self.look_up(id).await;
         let mut status = Box::pin(self.or_witnessed(id, found)).await?;
         if status.status == TransactionState::Unknown {
             // Its receipt may be in a ledger that is withheld, or in a block that this node has yet to fetch.
+            were_current?;
             for group in stores.hosted() {
                 stores.require_open_since(&before, group)?;
                 stores.require_current(&before, group)?;

@@ -118,7 +118,7 @@ fn hosted_group(replica: ReplicaReport, status: Option<&GroupStatus>) -> HostedG
 
 impl Diagnosis {
     pub(crate) fn read_membership(&self) -> Result<MembershipView, RpcError> {
-        let view = self.ledgers.stores.inspect_unguarded(GroupId::ROOT, |root| self.membership_in(root));
+        let view = self.unguarded.inspect(GroupId::ROOT, |root| self.membership_in(root));
         self.ledgers.require_complete()?;
         view.ok_or_else(not_started)?
     }
@@ -171,7 +171,7 @@ impl Diagnosis {
 
     fn replica_report(&self, directory: &Directory, group: GroupId) -> Option<ReplicaReport> {
         let view = self.ledgers.shared.view(group)?;
-        self.ledgers.stores.inspect_unguarded(group, |store| {
+        self.unguarded.inspect(group, |store| {
             let store = store.snapshot();
             let sealed = store.sealed_tip();
             let records = store.records_at(sealed);

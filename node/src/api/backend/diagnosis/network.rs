@@ -22,7 +22,7 @@ impl Diagnosis {
         let views = self.ledgers.shared.views();
         let describe = |view: &View| {
             let group = view.status.group;
-            let status = self.ledgers.stores.inspect_unguarded(group, |store| self.group_status(view, store));
+            let status = self.unguarded.inspect(group, |store| self.group_status(view, store));
             status.ok_or_else(|| self.ledgers.remote.not_hosted(group))?
         };
         Ok(NodeStatus {
@@ -54,8 +54,7 @@ impl Diagnosis {
 
     /// A hosted group's latest flushed block, even if a recovery has discarded it.
     pub(crate) fn own_tip(&self, group: GroupId) -> Result<ReadPoint, RpcError> {
-        let outcome =
-            self.ledgers.stores.inspect_unguarded(group, |store| store.outcome(store.tip()?)).flatten();
+        let outcome = self.unguarded.inspect(group, |store| store.outcome(store.tip()?)).flatten();
         outcome
             .map(|it| ReadPoint { group, height: it.height, block_id: it.block_id })
             .ok_or_else(not_started)

@@ -41,7 +41,7 @@ impl Ledgers {
         if directory.recoveries(group, Epoch(0)).next().is_none() {
             return Ok(());
         }
-        let outcome = self.stores.inspect_unguarded(group, |store| store.outcome(height)).flatten();
+        let outcome = self.stores.unguarded.inspect(group, |store| store.outcome(height)).flatten();
         if outcome.is_some_and(|outcome| directory.is_dropped(&outcome)) {
             // The replica is about to rewind the ledger, or to report it as abandoned.
             return Err(RpcError::FutureHeight {

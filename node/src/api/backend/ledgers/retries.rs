@@ -1,6 +1,6 @@
 //! Retries of the reads that meet a passing obstacle.
 
-use crate::api::backend::errors::{catching_up, reopening};
+use crate::api::backend::errors::{awaits_shard, reopening};
 use crate::remote::slot_moving;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ where
     loop {
         let (error, timeout) = match read().await {
             Err(error) if error == slot_moving() || error == reopening() => (error, CHANGE_TIMEOUT),
-            Err(error) if error == catching_up() => (error, CATCH_UP_TIMEOUT),
+            Err(error) if awaits_shard(&error) => (error, CATCH_UP_TIMEOUT),
             result => return result,
         };
         if first_failure.get_or_insert_with(Instant::now).elapsed() >= timeout {

@@ -1,6 +1,6 @@
 //! The backend's only access to the stores. Each is lent to a closure, under the host's verdicts.
 
-use crate::api::backend::errors::{catching_up, installing, reopening};
+use crate::api::backend::errors::{catching_up, installing, reopening, unconfirmed};
 use crate::remote::discarded;
 use crate::topology::{Topology, possible_groups};
 use std::collections::BTreeMap;
@@ -8,20 +8,43 @@ use std::sync::Arc;
 use witan_ledger::Store as _;
 use witan_replica::{Eligibility, Withheld};
 use witan_rpc::RpcError;
+use witan_rpc::parameter::At;
 use witan_storage::{LedgerStore, Storage};
 use witan_types::GroupId;
+
+/// The hosted ledgers, even if they are withheld. Only the guards and the reports on this node hold one, in private
+/// fields, and no handler has the [`Storage`] to make another.
+#[derive(Debug)]
+pub(crate) struct UnguardedStores {
+    /// A handle for the ledger of each possible group.
+    all: BTreeMap<GroupId, LedgerStore>,
+    topology: Topology,
+}
+
+impl UnguardedStores {
+    pub(crate) fn new(storage: &Storage, topology: Topology) -> UnguardedStores {
+        UnguardedStores {
+            all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),
+            topology,
+        }
+    }
+
+    /// `None` if the group is not hosted.
+    pub(crate) fn inspect<T>(&self, group: GroupId, inspect: impl FnOnce(&LedgerStore) -> T) -> Option<T> {
+        self.all.get(&group).filter(|_| self.topology.hosts(group)).map(inspect)
+    }
+}
 
 /// The ledgers of the hosted groups.
 #[derive(Debug)]
 pub(crate) struct Stores {
-    /// A handle for the ledger of each possible group.
-    all: BTreeMap<GroupId, LedgerStore>,
+    pub(super) unguarded: UnguardedStores,
     pub(crate) topology: Topology,
 }
 
 impl Stores {
     pub(crate) fn new(storage: &Storage, topology: Topology) -> Stores {
-        Stores { all: possible_groups().map(|group| (group, storage.ledger(group))).collect(), topology }
+        Stores { unguarded: UnguardedStores::new(storage, topology.clone()), topology }
     }
 
     pub(crate) fn hosted(&self) -> Vec<GroupId> {
@@ -38,7 +61,7 @@ impl Stores {
         group: GroupId,
         read: impl FnOnce(&LedgerStore) -> T,
     ) -> Option<Result<T, RpcError>> {
-        self.inspect_unguarded(group, |store| {
+        self.unguarded.inspect(group, |store| {
             let before = self.verdicts();
             before.may_serve_history(group).map_err(|why| self.refusal(group, why))?;
             let result = read(store);
@@ -54,15 +77,6 @@ impl Stores {
     /// Like [`Stores::find`], in all hosted ledgers.
     pub(crate) fn find_any<T>(&self, find: impl Fn(GroupId, &LedgerStore) -> Option<T>) -> Option<T> {
         self.topology.hosted.get().iter().find_map(|group| self.find(*group, |store| find(*group, store)))
-    }
-
-    /// Looks at a hosted ledger even if it is withheld. This is only for reports on this node and for the guards.
-    pub(crate) fn inspect_unguarded<T>(
-        &self,
-        group: GroupId,
-        inspect: impl FnOnce(&LedgerStore) -> T,
-    ) -> Option<T> {
-        self.all.get(&group).filter(|_| self.topology.hosts(group)).map(inspect)
     }
 
     /// Fails unless a ledger could be served from `before` until now, as an answer that combines several reads needs.
@@ -82,6 +96,17 @@ impl Stores {
         }
     }
 
+    /// Fails if a proof for `at` would present a tip as current that no peer has confirmed.
+    pub(crate) fn require_confirmed(&self, shard: GroupId, at: At) -> Result<(), RpcError> {
+        match at {
+            _ if shard == GroupId::ROOT => Ok(()),
+            At::Height(_) => Ok(()),
+            At::Latest | At::Sealed => {
+                self.verdicts().may_prove_latest(shard).map_err(|why| self.refusal(shard, why))
+            }
+        }
+    }
+
     pub(crate) fn is_catching_up(&self, shard: GroupId) -> bool {
         shard != GroupId::ROOT && self.verdicts().may_serve_latest(shard) == Err(Withheld::CatchingUp)
     }
@@ -94,9 +119,12 @@ impl Stores {
         match why {
             Withheld::Abandoned => discarded(group),
             // A ledger has no block during an installation, which takes too long to wait for.
-            Withheld::Closed if self.all.get(&group).is_some_and(|it| it.tip().is_none()) => installing(),
+            Withheld::Closed if self.unguarded.all.get(&group).is_some_and(|it| it.tip().is_none()) => {
+                installing()
+            }
             Withheld::Closed => reopening(),
-            Withheld::CatchingUp => catching_up(),
+            Withheld::CatchingUp => catching_up(group),
+            Withheld::Unconfirmed => unconfirmed(group),
         }
     }
 }

@@ -34,9 +34,8 @@ impl Reader {
             (Err(Withheld::Abandoned), _) => false,
             // A client may read again at the height of a forwarded answer.
             (_, At::Height(height)) => height <= floor && self.own_height(group, At::Latest) < height,
-            (Err(_), _) => true,
-            // No read may be older than one that was forwarded.
-            (Ok(()), _) => floor > 0 && self.own_height(group, at) < floor,
+            // A ledger that has caught up waits until it reaches the floor. Each forwarded read would raise that again.
+            (verdict, _) => verdict.is_err(),
         }
     }
 
@@ -64,7 +63,7 @@ impl Reader {
         match read.await {
             Ok(read) if read.height >= own => Ok(read),
             Err(error) if error == slot_moving() => Err(error),
-            _ => self.ledgers.require_readable(group).and(Err(catching_up())),
+            _ => self.ledgers.require_readable(group).and(Err(catching_up(group))),
         }
     }
 

@@ -297,7 +297,7 @@ impl Diagnosis {
         let now_ms = self.ledgers.shared.clock.wall_ms();
         let mut held: Vec<Lock> = Vec::new();
         for group in &self.ledgers.stores.hosted() {
-            self.ledgers.stores.inspect_unguarded(*group, |store| {
+            self.unguarded.inspect(*group, |store| {
                 let owns = |key: &Key| self.ledgers.group_of(key) == *group;
                 let (locks, _) = reading::locks(store, &owns, None, MAX_LOCKED, MAX_RECORDS);
                 for StoredLock { key, id, since_height, awaits, .. } in locks {
