@@ -81,7 +81,7 @@ impl World {
     /// Starts the story of a network whose shape is drawn.
     pub(crate) fn note_shape(&mut self) {
         if let Some(shape) = self.scenario.shape() {
-            let (members, engines) = (&self.scenario.members, &self.scenario.engines);
+            let (members, engines) = (&self.scenario.members, self.scenario.other_engines());
             let features =
                 (self.scenario.has_signers(), self.scenario.has_three_phase(), self.scenario.prunes());
             self.note(format!(

@@ -131,10 +131,10 @@ impl Scenario {
         Scenario { attacks, ..self }
     }
 
-    /// Sets the signature scheme, except in a prediction, which models the cost of signatures.
+    /// Sets the signature scheme.
     #[must_use]
     pub fn signed(self, signatures: Signatures) -> Scenario {
-        if self.is_foretold() { self } else { Scenario { scheme: signatures.of(self.seed), ..self } }
+        Scenario { scheme: signatures.of(self.seed), ..self }
     }
 
     /// Adds one of the plans that wrap another.
@@ -184,7 +184,7 @@ mod tests {
         |it| it.with(EngineKind::Pbft),
         |it| it.mixed(&EngineKind::ALL),
         |it| it.under(Attacks::Drawn),
-        |it| it.signed(Signatures::Real),
+        |it| it.signed(Signatures::StandIn),
         Scenario::rooted,
         Scenario::with_epochs,
         Scenario::with_moves,
@@ -210,7 +210,9 @@ mod tests {
             for (a, b) in (0..all.len()).flat_map(|a| (0..a).map(move |b| (a, b))) {
                 let others = (0..all.len()).filter(|at| ![a, b].contains(at));
                 for before in others.clone().map(|at| vec![at]).chain([Vec::new(), others.collect()]) {
-                    let start = before.iter().fold(Scenario::of(1, 4), |it, at| all[*at](it));
+                    let start = before
+                        .iter()
+                        .fold(Scenario::of(1, 4).signed(Signatures::Real), |it, at| all[*at](it));
                     let (one, other) = (all[a](all[b](start.clone())), all[b](all[a](start)));
                     assert_eq!(format!("{one:?}"), format!("{other:?}"), "{a} and {b} after {before:?}");
                 }
