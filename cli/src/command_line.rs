@@ -126,7 +126,7 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
         .mut_subcommands(without_empty_variables)
 }
 
-/// What to do.
+/// The commands.
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum Command {
     Dev(testnet::dev::Args),
@@ -179,7 +179,7 @@ pub(crate) enum Command {
 /// Runs a command to its end.
 ///
 /// # Errors
-/// What the command could not do.
+/// If the command fails.
 fn dispatch(command: Command, context: &Context) -> Result<(), CliError> {
     match command {
         Command::Dev(args) => block_on(testnet::dev::run(args, context)),

@@ -36,7 +36,7 @@ pub(crate) use overlay::Overlay;
 pub(crate) use pending::RECEIPT_BYTES;
 pub use pending::{Execution, MAX_LOADED_BYTES, MAX_RECEIPT_BYTES, Stopped};
 pub(crate) use prepared::PreparedPart;
-#[allow(deprecated, reason = "a released path")]
+#[expect(deprecated, reason = "a released path")]
 pub use simulate::try_part;
 pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part_under};
 pub(crate) use state::GroupState;

@@ -102,7 +102,7 @@ pub use inspection::Inspection;
 pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
-#[allow(deprecated, reason = "released paths")]
+#[expect(deprecated, reason = "released paths")]
 pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
 pub use signer::SignerView;
 pub use signing::{Credentials, founding_of};

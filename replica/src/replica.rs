@@ -11,7 +11,7 @@ mod remote;
 mod views;
 
 pub(crate) use open::open_member_with;
-#[allow(deprecated, reason = "released paths")]
+#[expect(deprecated, reason = "released paths")]
 pub use open::{Open, Opened, open_group, open_group_screened, open_member};
 
 use crate::branch::Discounted;

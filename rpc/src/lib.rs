@@ -66,7 +66,7 @@ pub use download::Download;
 pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};
-#[allow(deprecated, reason = "a released path")]
+#[expect(deprecated, reason = "a released path")]
 pub use server::start_behind_proxies;
 pub use server::{Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start};
 pub use socket_path::SocketPath;

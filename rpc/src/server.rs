@@ -27,11 +27,11 @@ pub use backend::{
 };
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use lineage::Lineage;
-#[allow(deprecated, reason = "a released path")]
+#[expect(deprecated, reason = "a released path")]
 pub use metrics::start_metrics;
 pub use metrics::start_metrics_with_probes;
 pub use transport::listen::{RpcServer, start, start_with_tokens};
-#[allow(deprecated, reason = "a released path")]
+#[expect(deprecated, reason = "a released path")]
 pub use transport::listen::{start_behind_proxies, start_with_tls};
 pub use transport::tls::{TlsIdentity, TlsIdentityError, Validity};
 pub use transport::trace_context::traceparent;

@@ -55,7 +55,7 @@ impl Protection {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct KeyReport {
-    /// What it is for.
+    /// The key's purpose.
     role: String,
     /// The public key, `0x` hex.
     public: String,

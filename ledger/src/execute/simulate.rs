@@ -88,13 +88,10 @@ impl StateView for Stored<'_> {
     }
 }
 
-/// Dry-runs a transaction's part in a block of this time after `tip`, the store's latest block. The store must not change
-/// meanwhile. The signature is not verified.
-///
-/// It costs as much as the transaction in a block, plus one read of each open transaction's record.
+/// Like [`try_part_under`], without the directory.
 ///
 /// # Errors
-/// If a record is unreadable, which means that the disk is damaged.
+/// As [`try_part_under`].
 #[deprecated(note = "use `try_part_under`")]
 pub fn try_part(
     store: &dyn Store,
@@ -106,10 +103,13 @@ pub fn try_part(
     try_part_under(store, (genesis, None), tip, time_ms, signed)
 }
 
-/// Like [`try_part`], with the directory. Only that has the protocol version of an added shard's first epoch.
+/// Dry-runs a transaction's part in a block of this time after `tip`, the store's latest block. The store must not change
+/// meanwhile. The signature is not verified. Only the directory has the protocol version of an added shard's first epoch.
+///
+/// It costs as much as the transaction in a block, plus one read of each open transaction's record.
 ///
 /// # Errors
-/// As [`try_part`].
+/// If a record is unreadable, which means that the disk is damaged.
 pub fn try_part_under(
     store: &dyn Store,
     (genesis, directory): (&Genesis, Option<&Directory>),

@@ -9,11 +9,19 @@ use witan_ledger::{LedgerError, Store};
 
 /// The options of [`open_custom`].
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Custom<F> {
     /// The node's keys and the state of its log.
     pub credentials: Credentials,
     /// Replaces [`Engine::open`] whenever an engine of its kind starts.
     pub start: F,
+}
+
+impl<F> Custom<F> {
+    /// Sets the required options.
+    pub fn new(credentials: Credentials, start: F) -> Custom<F> {
+        Custom { credentials, start }
+    }
 }
 
 /// Like [`open_member`](crate::open_member), with an altered engine.

@@ -116,7 +116,7 @@ fn an_engine_that_starts_after_screening_is_still_the_custom_one() {
     cluster.wipe(3);
     let open = without_log(&cluster.genesis, 3, cluster.nodes[3].disk.clone());
     let credentials = Credentials { screens: true, ..credentials(&cluster.genesis, Some(key(3))) };
-    let (replica, _, effects) = open_custom(open, Custom { credentials, start }, cluster.now()).unwrap();
+    let (replica, _, effects) = open_custom(open, Custom::new(credentials, start), cluster.now()).unwrap();
     cluster.nodes[3].replica = Some(replica);
     cluster.obey(3, effects);
     assert_eq!(STARTS.load(Ordering::Relaxed), 0);

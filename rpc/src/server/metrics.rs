@@ -40,8 +40,9 @@ where
     listen(address, move |_: &str| Ok(page(figures())))
 }
 
-/// Like [`start_metrics`], but answers `/livez`, `/readyz` and `/readyz/voting` from `health`, outside the connection limit of
-/// RPC clients. All three fail while `health` returns `None`.
+/// Serves the text of `figures` at `address` until the runtime ends, and returns the bound address. It answers `/livez`,
+/// `/readyz` and `/readyz/voting` from `health`, outside the connection limit of RPC clients. All three fail while `health`
+/// returns `None`.
 ///
 /// # Errors
 /// If the address can't be listened on.

@@ -42,15 +42,15 @@ impl RuleFault {
         match self {
             RuleFault::HotStuff(fault) => {
                 let start = move |setup, records| HotStuff::open_with_fault(setup, records, fault);
-                open_custom(open, Custom { credentials, start }, now)
+                open_custom(open, Custom::new(credentials, start), now)
             }
             RuleFault::Pbft(fault) => {
                 let start = move |setup, records| Pbft::open_with_fault(setup, records, fault);
-                open_custom(open, Custom { credentials, start }, now)
+                open_custom(open, Custom::new(credentials, start), now)
             }
             RuleFault::Raft(fault) => {
                 let start = move |setup, records| Raft::open_with_fault(setup, records, fault);
-                open_custom(open, Custom { credentials, start }, now)
+                open_custom(open, Custom::new(credentials, start), now)
             }
         }
     }

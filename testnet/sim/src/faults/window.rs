@@ -50,7 +50,7 @@ impl Scenario {
             }
             Pbft::open_with_window(setup, records, size)
         };
-        open_custom(open, Custom { credentials, start }, now)
+        open_custom(open, Custom::new(credentials, start), now)
     }
 }
 
