@@ -4,7 +4,7 @@
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use witan_rpc::{Explanation, Finding};
+use witan_rpc::{ExplainedGroup, Explanation, Finding};
 use witan_testnet::local::command;
 use witan_types::{ChainId, GroupId};
 
@@ -133,19 +133,46 @@ fn is_mute(answers: &[Answer], group: GroupId, name: &str) -> bool {
         && said().flat_map(|it| &it.groups).any(|it| it.group == group && names(&it.missing))
 }
 
+/// The votes that a group has left.
+struct Tally {
+    group: GroupId,
+    left: usize,
+    quorum: usize,
+    missing: Vec<String>,
+}
+
+/// The furthest node's report on a group that does not run with the members of `facts`, as during a change.
+fn differing_report<'a>(facts: &GroupFacts, answers: &'a [Answer]) -> Option<&'a ExplainedGroup> {
+    let reports = answers.iter().filter_map(|it| it.explanation.as_ref()).flat_map(|it| &it.groups);
+    let report = reports.filter(|it| it.group == facts.group).max_by_key(|it| (it.height, it.reached))?;
+    let differs =
+        report.quorum != facts.quorum || report.missing.iter().any(|it| !facts.members.contains(it));
+    differs.then_some(report)
+}
+
 /// Nodes that don't answer, and what comes of it where others answer without voting.
 fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> String {
     let names: Vec<&str> = silent.iter().map(|answer| answer.name.as_str()).collect();
     let verb = if names.len() == 1 { "is" } else { "are" };
-    let left = |facts: &GroupFacts| {
-        let votes = |name: &&String| !names.contains(&name.as_str()) && !is_mute(answers, facts.group, name);
-        facts.members.iter().filter(votes).count()
+    let is_silent = |name: &String| names.contains(&name.as_str());
+    let tally = |facts: &GroupFacts| {
+        let votes = |name: &&String| !is_silent(name) && !is_mute(answers, facts.group, name);
+        let (voters, missing): (Vec<&String>, Vec<&String>) = facts.members.iter().partition(votes);
+        match differing_report(facts, answers) {
+            Some(it) => {
+                Tally { group: it.group, left: it.reached, quorum: it.quorum, missing: it.missing.clone() }
+            }
+            None => Tally {
+                group: facts.group,
+                left: voters.len(),
+                quorum: facts.quorum,
+                missing: missing.into_iter().cloned().collect(),
+            },
+        }
     };
-    let hit = |facts: &&GroupFacts| left(facts) < facts.members.len();
-    let (dead, dead_anyway): (Vec<&GroupFacts>, Vec<&GroupFacts>) = groups
-        .iter()
-        .filter(|facts| left(facts) < facts.quorum)
-        .partition(|facts| facts.members.iter().any(|name| names.contains(&name.as_str())));
+    let tallies: Vec<Tally> = groups.iter().map(tally).collect();
+    let (dead, dead_anyway): (Vec<&Tally>, Vec<&Tally>) =
+        tallies.iter().filter(|it| it.left < it.quorum).partition(|it| it.missing.iter().any(is_silent));
     let mut findings = answers.iter().filter_map(|it| it.explanation.as_ref()).flat_map(|it| &it.findings);
     let consequence = match dead.as_slice() {
         [] if !dead_anyway.is_empty() => String::new(),
@@ -154,7 +181,8 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
             String::new()
         }
         [] => {
-            let spare = groups.iter().filter(hit).map(|facts| left(facts) - facts.quorum).min();
+            let spare =
+                tallies.iter().filter(|it| !it.missing.is_empty()).map(|it| it.left - it.quorum).min();
             match spare {
                 Some(0) => {
                     "; every group still has a quorum, but one more failure would halt a group".to_owned()
@@ -164,8 +192,8 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
         }
         dead => {
             let mut alike: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
-            for facts in dead {
-                alike.entry((left(facts), facts.quorum)).or_default().push(facts.group.to_string());
+            for it in dead {
+                alike.entry((it.left, it.quorum)).or_default().push(it.group.to_string());
             }
             let votes = |((left, quorum), groups): (&(usize, usize), &Vec<String>)| match groups.as_slice() {
                 [only] => {
