@@ -244,7 +244,10 @@ impl RemoteGroups {
             return discarded(GroupId::ROOT);
         }
         let names = self.names(group).join(", ");
-        let detail = format!("no member of group {group} is responding; its members are {names}");
+        let detail = match self.connected_members(group).is_empty() {
+            true => format!("no member of group {group} is responding; its members are {names}"),
+            false => format!("no member of group {group} could answer; run `witan explain` on {names}"),
+        };
         RpcError::NotReady { reason: NotReady::NoQuorum, detail }
     }
 

@@ -30,6 +30,8 @@ pub struct Facts {
     /// For the root group: this node cannot learn which of its shards' blocks a recovery has discarded.
     pub(crate) hides_shard_recoveries: bool,
     pub(crate) position: Position,
+    /// It hears some members, possibly only itself, but they are no quorum even if all of them voted.
+    pub(crate) is_in_minority: bool,
     /// Its engine runs or is about to, which takes a seat in the epoch and an unbroken consensus log.
     pub(crate) has_engine: bool,
     pub(crate) is_paused: bool,
@@ -145,7 +147,9 @@ impl Eligibility {
     /// The reason why not.
     pub fn may_prove_latest(&self, group: GroupId) -> Result<(), Withheld> {
         self.may_serve_latest(group)?;
-        let is_unconfirmed = self.groups.get(&group).is_some_and(|it| it.facts.position == Position::Unknown);
+        let is_unconfirmed = self.groups.get(&group).is_some_and(|Entry { facts, .. }| {
+            facts.position == Position::Unknown || (facts.position == Position::Level && facts.is_in_minority)
+        });
         if is_unconfirmed { Err(Withheld::Unconfirmed) } else { Ok(()) }
     }
 

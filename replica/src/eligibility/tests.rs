@@ -38,6 +38,7 @@ fn after(inputs: &[Input]) -> Arc<Eligibility> {
 fn every_verdict_follows_from_the_facts() {
     let [unknown, behind, current] = [Position::Unknown, Position::Behind, Position::CaughtUp]
         .map(|position| Shard(Facts { position, ..well() }));
+    let in_minority = |position| Shard(Facts { position, is_in_minority: true, ..well() });
     let lost = Facts { is_abandoned: true, ..well() };
     let shut_out = Root(Facts { hides_shard_recoveries: true, ..well() });
     let abandoned = Some(Abstention::Abandoned);
@@ -52,6 +53,8 @@ fn every_verdict_follows_from_the_facts() {
         (vec![Shard(Facts { waits_for_disk: true, ..well() })], Some(SlowDisk), None, true),
         (vec![Shard(Facts { has_outdated_log: true, ..well() })], Some(OutdatedLog), None, true),
         (vec![unknown], None, Some(Unconfirmed), true),
+        (vec![in_minority(Position::Level)], None, Some(Unconfirmed), true),
+        (vec![in_minority(Position::CaughtUp)], None, None, true),
         (vec![behind], None, Some(CatchingUp), true),
         (vec![Join, Close, unknown], None, Some(CatchingUp), true),
         (vec![Join, behind, current], None, None, true),

@@ -16,6 +16,8 @@ pub(super) struct CatchUp {
     target: Option<Height>,
     /// The highest height that a validator has reported. It stays known when that validator disconnects.
     claimed: Height,
+    /// It is only kept current until the replica has caught up.
+    is_in_minority: bool,
 }
 
 impl<S: Store> Pipeline<S> {
@@ -26,6 +28,7 @@ impl<S: Store> Pipeline<S> {
             is_abandoned: self.abandoned().is_some(),
             hides_shard_recoveries: false,
             position: self.catch_up.position,
+            is_in_minority: self.catch_up.is_in_minority,
             has_engine: self.cx.has_engine || is_about_to_start,
             is_paused: self.is_paused,
             is_stranded: self.is_stranded(),
@@ -60,6 +63,7 @@ impl<S: Store> Pipeline<S> {
             return;
         }
         self.catch_up.claimed = self.catch_up.claimed.max(self.highest_claim(now));
+        self.catch_up.is_in_minority = self.is_in_minority(now);
         // Clients read the store, which trails the replica.
         let stored = self.cx.ledger.store().sealed_tip();
         let mut targets = self.catch_up.target.into_iter().chain(self.quorum_height(now));
@@ -74,6 +78,18 @@ impl<S: Store> Pipeline<S> {
         } else {
             Position::Unknown
         };
+    }
+
+    /// A follower that hears no member is in no minority, because other followers may be its only peers.
+    fn is_in_minority(&self, now: Now) -> bool {
+        let members = &self.cx.members;
+        let responsive = self.cx.peers.responsive(now, members);
+        let heard = members.iter().filter(|(index, node)| {
+            let is_heard =
+                *node == members.own_node() || (responsive.contains(index) && self.cx.peers.counts(node));
+            is_heard && members.is_seated(*index)
+        });
+        (1..members.deciding_quorum()).contains(&heard.count())
     }
 
     /// A group's only member has no peer to wait for, even while it does not vote.

@@ -48,7 +48,9 @@ fn a_node_that_restarts_alone_serves_its_ledger_as_out_of_touch() {
     assert_eq!(verdict(&hosts), (Ok(()), false));
     assert_eq!(may_prove(&hosts, FOLLOWER), Err(Withheld::Unconfirmed));
     hosts.start(&[0]);
-    assert_eq!(may_prove(&hosts, FOLLOWER), Ok(()));
+    assert_eq!([0, FOLLOWER].map(|at| may_prove(&hosts, at)), [Err(Withheld::Unconfirmed); 2]);
+    hosts.start(&[1, 2]);
+    assert_eq!([0, FOLLOWER].map(|at| may_prove(&hosts, at)), [Ok(()); 2]);
 }
 
 #[test]

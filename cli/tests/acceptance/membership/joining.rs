@@ -40,7 +40,7 @@ fn a_restarted_node_proves_no_value_as_the_latest_before_it_hears_its_peers() {
         let hash_slot = witan_ledger::slot_of(&witan_types::Key(key.to_vec()));
         let value = member.state(key, At::Latest, true).await.unwrap_err();
         for error in [value, member.slot(hash_slot, At::Sealed, true).await.unwrap_err()] {
-            assert!(error.to_string().contains("yet to hear from its peers in shard 1"), "{error}");
+            assert!(error.to_string().contains("yet to hear from a quorum of shard 1"), "{error}");
         }
         let past = until("n4 reaches n3", async || Ok(outsider.state(key, old, true).await?)).await;
         assert_eq!(text_of(past.value).as_deref(), Some("old"));

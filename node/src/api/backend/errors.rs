@@ -25,7 +25,7 @@ pub(super) fn reopening() -> RpcError {
 }
 
 const CATCHING_UP: &str = "the node is catching up with shard";
-const UNCONFIRMED: &str = "the node has yet to hear from its peers in shard";
+const UNCONFIRMED: &str = "the node has yet to hear from a quorum of shard";
 
 pub(super) fn catching_up(shard: GroupId) -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: format!("{CATCHING_UP} {shard}") }

@@ -96,7 +96,7 @@ impl Stores {
         }
     }
 
-    /// Fails if a proof for `at` would present a tip as current that no peer has confirmed.
+    /// Fails if a proof for `at` would present an unconfirmed tip as current.
     pub(crate) fn require_confirmed(&self, shard: GroupId, at: At) -> Result<(), RpcError> {
         match at {
             _ if shard == GroupId::ROOT => Ok(()),
