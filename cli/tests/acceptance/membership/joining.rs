@@ -5,6 +5,7 @@ use crate::harness::slots::Slot;
 use crate::harness::wait::{require, until};
 use crate::membership::epochs::{govern, json};
 use std::cell::Cell;
+use std::time::{Duration, Instant};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::{At, TransactionDetail};
 use witan_types::GroupId;
@@ -20,17 +21,18 @@ fn a_rejoining_node_serves_no_value_from_its_old_ledger() {
 }
 
 #[test]
-fn a_restarted_node_proves_no_value_as_the_latest_before_it_hears_its_peers() {
+fn a_restarted_node_waits_for_its_peers_before_it_proves_a_value_as_the_latest() {
     runtime().block_on(async {
         let slot = Slot::take();
         let (mut testnet, _) =
             Testnet::up(&slot, &["-n", "5", "-s", "2", "--group-nodes", "1=n0+n1+n2+n3"]).await;
         let (key, names) = (key_in_first_shard(&testnet).await, testnet.names());
         let put_old = format!("tx put {key} old --wait sealed --rpc {}", testnet.client("n3").url());
-        let old = At::Height(json(&testnet, &put_old).await["height"].as_u64().unwrap());
+        json(&testnet, &put_old).await;
         json(&testnet, "testnet stop n3").await;
         json(&testnet, &format!("tx put {key} new --wait sealed")).await;
         testnet.network.kill_all().await.unwrap();
+        let started = Instant::now();
         for name in &names[3..] {
             testnet.network.start(name).unwrap();
         }
@@ -38,14 +40,16 @@ fn a_restarted_node_proves_no_value_as_the_latest_before_it_hears_its_peers() {
 
         let (member, outsider, key) = (testnet.client("n3"), testnet.client("n4"), key.as_bytes());
         let hash_slot = witan_ledger::slot_of(&witan_types::Key(key.to_vec()));
-        let value = member.state(key, At::Latest, true).await.unwrap_err();
-        for error in [value, member.slot(hash_slot, At::Sealed, true).await.unwrap_err()] {
-            assert!(error.to_string().contains("yet to hear from a quorum of shard 1"), "{error}");
-        }
-        let past = until("n4 reaches n3", async || Ok(outsider.state(key, old, true).await?)).await;
-        assert_eq!(text_of(past.value).as_deref(), Some("old"));
-        let forwarded = outsider.state(key, At::Latest, true).await.unwrap_err();
-        assert_eq!(forwarded.rpc().map(RpcError::reason), Some("NO_QUORUM"));
+        // No member comes, so each read gets its answer only after the whole wait.
+        let waits = tokio::join!(
+            async { member.state(key, At::Latest, true).await.map(|_| started.elapsed()).unwrap() },
+            async { member.slot(hash_slot, At::Sealed, true).await.map(|_| started.elapsed()).unwrap() },
+            until("n4 forwards the read", async || {
+                outsider.state(key, At::Latest, true).await?;
+                Ok(started.elapsed())
+            }),
+        );
+        assert!(<[_; 3]>::from(waits).iter().all(|wait| *wait >= Duration::from_secs(5)), "{waits:?}");
 
         for name in &names[..3] {
             testnet.network.start(name).unwrap();

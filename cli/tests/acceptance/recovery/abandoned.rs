@@ -116,7 +116,7 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
         assert_flagged(testnet, "n3", true).await;
         assert!(!testnet.status("n3").await.ready);
-        verify(testnet, &format!("state get key --prove --at {} --rpc {last}", lost["height"])).await;
+        verify(testnet, &format!("state get key --prove --rpc {last}")).await;
         testnet.network.kill("n3").await.unwrap();
 
         recover_without_n3(testnet, &file).await;

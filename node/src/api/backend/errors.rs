@@ -25,20 +25,17 @@ pub(super) fn reopening() -> RpcError {
 }
 
 const CATCHING_UP: &str = "the node is catching up with shard";
-const UNCONFIRMED: &str = "the node has yet to hear from a quorum of shard";
 
 pub(super) fn catching_up(shard: GroupId) -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: format!("{CATCHING_UP} {shard}") }
 }
 
-pub(super) fn unconfirmed(shard: GroupId) -> RpcError {
-    let detail = format!("{UNCONFIRMED} {shard}, so it proves values only at a given height");
-    RpcError::NotReady { reason: NotReady::Syncing, detail }
+pub(super) fn is_catching_up(error: &RpcError) -> bool {
+    matches!(error, RpcError::NotReady { detail, .. } if detail.starts_with(CATCHING_UP))
 }
 
-/// Whether an error is [`catching_up`] or [`unconfirmed`].
-pub(super) fn awaits_shard(error: &RpcError) -> bool {
-    matches!(error, RpcError::NotReady { detail, .. } if detail.starts_with(CATCHING_UP) || detail.starts_with(UNCONFIRMED))
+pub(super) fn unconfirmed() -> RpcError {
+    RpcError::NotReady { reason: NotReady::Syncing, detail: "the node has yet to hear from its peers".into() }
 }
 
 pub(super) fn needs_protocol(version: u32) -> RpcError {
