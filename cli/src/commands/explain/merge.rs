@@ -141,12 +141,19 @@ struct Tally {
     missing: Vec<String>,
 }
 
-/// The furthest node's report on a group that does not run with the members of `facts`, as during a change.
+/// The best-connected node's report on a group that does not run with the members of `facts`, as during a change.
 fn differing_report<'a>(facts: &GroupFacts, answers: &'a [Answer]) -> Option<&'a ExplainedGroup> {
-    let reports = answers.iter().filter_map(|it| it.explanation.as_ref()).flat_map(|it| &it.groups);
-    let report = reports.filter(|it| it.group == facts.group).max_by_key(|it| (it.height, it.reached))?;
-    let differs =
-        report.quorum != facts.quorum || report.missing.iter().any(|it| !facts.members.contains(it));
+    let reports = answers.iter().filter_map(|answer| {
+        let said = answer.explanation.as_ref()?;
+        let has_trouble = said.findings.iter().any(|it| it.nodes.contains(&answer.name));
+        Some((said.groups.iter().find(|it| it.group == facts.group)?, has_trouble))
+    });
+    let (report, has_trouble) = reports.max_by_key(|(it, _)| (it.reached, it.height))?;
+    // A member that does not vote lists itself neither as reached nor as missing.
+    let size = report.reached + report.missing.len();
+    let differs = report.quorum != facts.quorum
+        || !(size..=size + usize::from(has_trouble)).contains(&facts.members.len())
+        || report.missing.iter().any(|it| !facts.members.contains(it));
     differs.then_some(report)
 }
 

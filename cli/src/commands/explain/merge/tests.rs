@@ -309,8 +309,11 @@ fn a_lost_quorum_is_reported_once_and_not_blamed_on_a_follower() {
 
 #[test]
 fn a_pending_change_of_members_does_not_hide_a_lost_quorum() {
-    let wanted = [GroupFacts { group: GroupId(1), members: vec!["n0".into()], quorum: 1 }];
     let answers = [answer("n0", &["n2", "n3"], Vec::new()), silent("n2", false), silent("n3", false)];
-    let said = summary(Path::new(".witan/local"), &wanted, &answers);
-    assert!(said.contains("so group 1 has only 2 of the 3 votes it needs"), "{said}");
+    for (size, quorum) in [(1, 1), (5, 3)] {
+        let members = (0..size).map(|index| format!("n{index}")).collect();
+        let wanted = [GroupFacts { group: GroupId(1), members, quorum }];
+        let said = summary(Path::new(".witan/local"), &wanted, &answers);
+        assert!(said.contains("so group 1 has only 2 of the 3 votes it needs"), "{said}");
+    }
 }
