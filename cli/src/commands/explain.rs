@@ -84,7 +84,6 @@ fn reason(error: &ClientError) -> String {
 async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliError> {
     context.refresh_members().await;
     let network = context.network()?;
-    let groups = groups_of(&network);
     let options = context.client_options()?.timeout(ANSWER_TIMEOUT);
     let mut asking = JoinSet::new();
     for (place, node) in network.description().nodes.iter().enumerate() {
@@ -100,6 +99,11 @@ async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliEr
     answers.sort_by_key(|(place, _)| *place);
     let answers: Result<Vec<Answer>, String> = answers.into_iter().map(|(_, answer)| answer).collect();
     let answers = answers.map_err(CliError::failed)?;
+    let (nodes, options) = (&network.description().nodes, &options);
+    let members =
+        |index: usize, group| async move { ask_members(&nodes.get(index)?.rpc, options, group).await.ok() };
+    let running = |recorded| merge::running_members(recorded, &answers, members);
+    let groups = join_all(groups_of(&network).into_iter().map(running)).await;
     Ok((merge::summary(network.folder(), &groups, &answers), answers))
 }
 
@@ -109,6 +113,18 @@ async fn ask(url: &str, options: &ClientOptions) -> Result<Option<Explanation>, 
         Err(error @ ClientError::Rpc(RpcError::Unauthorized | RpcError::Forbidden { .. })) => Err(error),
         answer => Ok(answer.ok()),
     }
+}
+
+/// The members of the epoch that a node runs. A halted epoch may have no block, so the latest block cannot tell.
+async fn ask_members(url: &str, options: &ClientOptions, group: GroupId) -> Result<GroupFacts, ClientError> {
+    let client = Client::with_options(url, options)?;
+    let running = client.consensus(group).await?.epoch;
+    let epoch = client.epoch(group, Some(running), false).await?;
+    Ok(GroupFacts {
+        group,
+        members: epoch.members.into_iter().map(|it| it.name).collect(),
+        quorum: epoch.quorum,
+    })
 }
 
 /// Who votes in each group, and how many of them a block needs.

@@ -4,12 +4,14 @@
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use witan_rpc::{ExplainedGroup, Explanation, Finding};
+use witan_rpc::{Explanation, Finding};
 use witan_testnet::local::command;
 use witan_types::{ChainId, GroupId};
 
 /// Findings of nodes that the paragraph tells.
 const MAX_TOLD: usize = 5;
+/// The hosts that are asked for a group's members before the recorded ones are used.
+const MAX_ASKED: usize = 3;
 /// What nodes say of others that don't answer, which is told already.
 const OF_OTHERS: [&str; 4] = ["NO_QUORUM", "GROUP_WITHOUT_QUORUM", "DEAD_LEADER", "VALIDATOR_DOWN"];
 /// Those that say no more than that a member is missing.
@@ -49,7 +51,7 @@ impl Answer {
     }
 }
 
-/// A group, by genesis.
+/// The voters of a group.
 #[derive(Clone, Debug)]
 pub(super) struct GroupFacts {
     pub(super) group: GroupId,
@@ -141,20 +143,28 @@ struct Tally {
     missing: Vec<String>,
 }
 
-/// The best-connected node's report on a group that does not run with the members of `facts`, as during a change.
-fn differing_report<'a>(facts: &GroupFacts, answers: &'a [Answer]) -> Option<&'a ExplainedGroup> {
-    let reports = answers.iter().filter_map(|answer| {
-        let said = answer.explanation.as_ref()?;
-        let has_trouble = said.findings.iter().any(|it| it.nodes.contains(&answer.name));
-        Some((said.groups.iter().find(|it| it.group == facts.group)?, has_trouble))
-    });
-    let (report, has_trouble) = reports.max_by_key(|(it, _)| (it.reached, it.height))?;
-    // A member that does not vote lists itself neither as reached nor as missing.
-    let size = report.reached + report.missing.len();
-    let differs = report.quorum != facts.quorum
-        || !(size..=size + usize::from(has_trouble)).contains(&facts.members.len())
-        || report.missing.iter().any(|it| !facts.members.contains(it));
-    differs.then_some(report)
+/// The members that a group runs with, which differ from the recorded ones during a change. `ask` gets them from the
+/// node at an index of `answers`. The furthest hosts go first, since others may be in an earlier epoch.
+pub(super) async fn running_members<F: Future<Output = Option<GroupFacts>>>(
+    recorded: GroupFacts,
+    answers: &[Answer],
+    ask: impl Fn(usize, GroupId) -> F,
+) -> GroupFacts {
+    // Votes are counted only to tell what the silent nodes cost.
+    if answers.iter().all(|it| it.answers) {
+        return recorded;
+    }
+    let progress = |(index, answer): (usize, &Answer)| {
+        let report = answer.explanation.as_ref()?.groups.iter().find(|it| it.group == recorded.group)?;
+        (!is_stray(answer)).then_some((report.sealed_height, report.reached, index))
+    };
+    let hosts: BTreeSet<_> = answers.iter().enumerate().filter_map(progress).collect();
+    for (.., index) in hosts.into_iter().rev().take(MAX_ASKED) {
+        if let Some(running) = ask(index, recorded.group).await {
+            return running;
+        }
+    }
+    recorded
 }
 
 /// Nodes that don't answer, and what comes of it where others answer without voting.
@@ -165,17 +175,8 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
     let tally = |facts: &GroupFacts| {
         let votes = |name: &&String| !is_silent(name) && !is_mute(answers, facts.group, name);
         let (voters, missing): (Vec<&String>, Vec<&String>) = facts.members.iter().partition(votes);
-        match differing_report(facts, answers) {
-            Some(it) => {
-                Tally { group: it.group, left: it.reached, quorum: it.quorum, missing: it.missing.clone() }
-            }
-            None => Tally {
-                group: facts.group,
-                left: voters.len(),
-                quorum: facts.quorum,
-                missing: missing.into_iter().cloned().collect(),
-            },
-        }
+        let missing = missing.into_iter().cloned().collect();
+        Tally { group: facts.group, left: voters.len(), quorum: facts.quorum, missing }
     };
     let tallies: Vec<Tally> = groups.iter().map(tally).collect();
     let (dead, dead_anyway): (Vec<&Tally>, Vec<&Tally>) =

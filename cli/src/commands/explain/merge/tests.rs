@@ -307,13 +307,24 @@ fn a_lost_quorum_is_reported_once_and_not_blamed_on_a_follower() {
     assert_eq!(text.matches("No quorum.").count(), 1, "{text}");
 }
 
-#[test]
-fn a_pending_change_of_members_does_not_hide_a_lost_quorum() {
-    let answers = [answer("n0", &["n2", "n3"], Vec::new()), silent("n2", false), silent("n3", false)];
-    for (size, quorum) in [(1, 1), (5, 3)] {
-        let members = (0..size).map(|index| format!("n{index}")).collect();
-        let wanted = [GroupFacts { group: GroupId(1), members, quorum }];
-        let said = summary(Path::new(".witan/local"), &wanted, &answers);
+#[tokio::test]
+async fn a_pending_change_of_members_does_not_hide_a_lost_quorum() {
+    let facts = |members: &[&str], quorum| GroupFacts {
+        group: GroupId(1),
+        members: members.iter().map(|it| (*it).to_owned()).collect(),
+        quorum,
+    };
+    // n0 does not miss n3 yet, and n1 is better connected but in an earlier epoch.
+    let mut answers = vec![answer("n0", &["n2"], Vec::new()), answer("n1", &[], Vec::new())];
+    answers[1].explanation.as_mut().unwrap().groups[0].sealed_height = 3;
+    answers.extend([silent("n2", false), silent("n3", true), silent("n4", false)]);
+    let ask =
+        |index, _| std::future::ready(Some(if index == 0 { facts(&ALL, 3) } else { facts(&["n1"], 1) }));
+    for wanted in
+        [facts(&["n0"], 1), facts(&["n0", "n1", "n2", "n3", "n4"], 3), facts(&["n0", "n1", "n2", "n5"], 3)]
+    {
+        let running = running_members(wanted, &answers, ask).await;
+        let said = summary(Path::new(".witan/local"), &[running], &answers);
         assert!(said.contains("so group 1 has only 2 of the 3 votes it needs"), "{said}");
     }
 }
