@@ -477,7 +477,7 @@ impl RpcError {
             }
             RpcError::NotFound { .. } => "see node_status for this node's groups and heights",
             RpcError::NotHosted { .. } => {
-                "send the request to one of the nodes in `nodes`, or set node.follow; this node forwards only value reads and \
+                "send the request to a node that hosts the group, or set node.follow; this node forwards only value reads and \
                  transactions. A retired shard is not in snapshots, so restored nodes lack it"
             }
             RpcError::Pruned { .. } => {
@@ -488,6 +488,10 @@ impl RpcError {
             RpcError::NotReady { reason: NotReady::Unproved, .. } => {
                 "retry shortly: each block is sealed right after it executes, and tx_submit with wait \
                  \"applied\" waits for all groups"
+            }
+            // A node can be ready while a group that it does not host has no quorum.
+            RpcError::NotReady { reason: NotReady::NoQuorum, .. } => {
+                "retry once the group has a quorum; `witan explain` names the missing members"
             }
             RpcError::NotReady { .. } => "retry once /readyz returns 200; until then it lists the reasons",
             RpcError::CursorInvalid | RpcError::ScanExpired => "start again without a cursor",

@@ -53,6 +53,13 @@ fn every_error_says_reason_retryable_and_hint() {
 }
 
 #[test]
+fn hints_about_remote_groups_point_to_no_json_field_or_local_probe() {
+    assert!(!RpcError::NotHosted { group: GroupId(1), nodes: Vec::new() }.hint().contains("`nodes`"));
+    let hint = RpcError::NotReady { reason: NotReady::NoQuorum, detail: String::new() }.hint();
+    assert!(hint.contains("witan explain") && !hint.contains("/readyz"), "{hint}");
+}
+
+#[test]
 fn codes_are_those_of_the_contract() {
     let codes: Vec<i32> = one_of_each().iter().take(13).map(RpcError::code).collect();
     let contract = [
