@@ -32,7 +32,7 @@ use witan_ledger::{
 };
 use witan_light::{LightError, Verifier};
 use witan_p2p::{Misbehaviour, Network};
-use witan_replica::Admission;
+use witan_replica::{Admission, Eligibility};
 use witan_rpc::{NotReady, RpcError};
 use witan_types::action::MOVES_PROTOCOL;
 use witan_types::{
@@ -46,6 +46,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time for which a read is retried while members are behind the latest sealed height known here.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same while a member waits for its quorum. It outlasts that wait.
+const UNCONFIRMED_TIMEOUT: Duration =
+    Eligibility::CONFIRMATION_TIMEOUT.saturating_add(Duration::from_secs(1));
 /// The delay between those retries.
 const READ_RETRY: Duration = Duration::from_millis(50);
 /// The maximum number of concurrent requests per member. It is below the network's limit, which replicas share.
@@ -111,6 +114,12 @@ pub(crate) fn slot_moving() -> RpcError {
 pub(crate) fn discarded(group: GroupId) -> RpcError {
     let detail = format!("this node may hold blocks of group {group} that a recovery discarded");
     RpcError::NotReady { reason: NotReady::Syncing, detail }
+}
+
+fn member_unconfirmed(group: GroupId) -> RpcError {
+    let detail =
+        format!("a member of group {group} has yet to hear from a quorum, and no other could answer");
+    RpcError::NotReady { reason: NotReady::NoQuorum, detail }
 }
 
 /// Fails for the marker of a proof that verifiers would refuse, because its slot is moving.
@@ -517,20 +526,25 @@ impl RemoteGroups {
         keys: &[Key],
         at: Option<Height>,
     ) -> Result<RemoteRead, RpcError> {
-        let deadline = Instant::now() + READ_TIMEOUT;
+        let started = Instant::now();
         loop {
-            let mut found = None;
+            let (mut found, mut unconfirmed) = (None, None);
             for node in self.in_turn(group) {
                 match self.read_from(node, group, keys, at).await {
                     Ok(read) => return Ok(read),
+                    Err(Some(why)) if why == member_unconfirmed(group) => unconfirmed = Some(why),
                     // Another member may have the block.
                     Err(why) => found = why.or(found),
                 }
             }
-            // The queried members may not have reached the latest height known here yet.
-            let may_come = at.is_none() && matches!(found, Some(RpcError::FutureHeight { .. }));
-            if !may_come || Instant::now() >= deadline {
-                return Err(found.unwrap_or_else(|| self.unreachable(group)));
+            let timeout = match found {
+                None | Some(RpcError::FutureHeight { .. }) if unconfirmed.is_some() => UNCONFIRMED_TIMEOUT,
+                // The queried members may not have reached the latest height known here yet.
+                Some(RpcError::FutureHeight { .. }) if at.is_none() => READ_TIMEOUT,
+                _ => Duration::ZERO,
+            };
+            if started.elapsed() >= timeout {
+                return Err(found.or(unconfirmed).unwrap_or_else(|| self.unreachable(group)));
             }
             tokio::time::sleep(READ_RETRY).await;
         }
@@ -554,6 +568,9 @@ impl RemoteGroups {
             let proofs = match answer {
                 Some(Answer::State(proofs)) => proofs,
                 Some(Answer::Pruned(oldest_height)) => return Err(Some(RpcError::Pruned { oldest_height })),
+                Some(Answer::Future(height)) if at.is_none() && height >= at_least.max(1) => {
+                    return Err(Some(member_unconfirmed(group)));
+                }
                 Some(Answer::Future(height)) => return Err(Some(RpcError::FutureHeight { height })),
                 Some(_) | None => return Err(None),
             };
@@ -626,4 +643,4 @@ fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -6,6 +6,8 @@
 use crate::branch::Discounted;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+use witan_consensus::engine::Tick;
 use witan_types::{GroupId, NodeId};
 
 /// A replica's position relative to its group.
@@ -70,7 +72,7 @@ pub enum Withheld {
     Closed,
     /// The ledger's blocks are valid, but its tip is not the group's current state.
     CatchingUp,
-    /// The replica has heard too few peers since it opened to tell whether it is behind.
+    /// The replica has just opened, and has heard too few peers to tell whether it is behind.
     Unconfirmed,
 }
 
@@ -93,6 +95,7 @@ impl Facts {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Entry {
     facts: Facts,
+    opened: Tick,
     is_closed: bool,
     closings: u64,
 }
@@ -107,6 +110,9 @@ pub struct Eligibility {
 }
 
 impl Eligibility {
+    /// How long after a replica opens proofs wait for a quorum. A node that stays alone must still prove what it holds.
+    pub const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+
     /// Whether this node takes part in a group's consensus.
     ///
     /// # Errors
@@ -145,11 +151,14 @@ impl Eligibility {
     ///
     /// # Errors
     /// The reason why not.
-    pub fn may_prove_latest(&self, group: GroupId) -> Result<(), Withheld> {
+    pub fn may_prove_latest(&self, now: Tick, group: GroupId) -> Result<(), Withheld> {
         self.may_serve_latest(group)?;
-        let is_unconfirmed = self.groups.get(&group).is_some_and(|Entry { facts, .. }| {
-            facts.position == Position::Unknown || (facts.position == Position::Level && facts.is_in_minority)
-        });
+        let is_recent = |it: &&Entry| now.0.saturating_sub(it.opened.0) < Self::CONFIRMATION_TIMEOUT;
+        let is_unconfirmed =
+            self.groups.get(&group).filter(is_recent).is_some_and(|Entry { facts, .. }| {
+                facts.position == Position::Unknown
+                    || (facts.position == Position::Level && facts.is_in_minority)
+            });
         if is_unconfirmed { Err(Withheld::Unconfirmed) } else { Ok(()) }
     }
 
@@ -175,8 +184,9 @@ impl Eligibility {
     }
 
     /// Records the facts of an open replica. This runs after every step, so the verdicts are copied only for a change.
-    pub(crate) fn on_facts(self: &mut Arc<Self>, group: GroupId, facts: Facts) {
-        let entry = Entry { facts, is_closed: false, ..self.entry(group) };
+    pub(crate) fn on_facts(self: &mut Arc<Self>, now: Tick, group: GroupId, facts: Facts) {
+        let opened = self.groups.get(&group).filter(|it| !it.is_closed).map_or(now, |it| it.opened);
+        let entry = Entry { facts, opened, is_closed: false, ..self.entry(group) };
         if self.groups.get(&group) != Some(&entry) {
             let this = Arc::make_mut(self);
             this.groups.insert(group, entry);

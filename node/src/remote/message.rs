@@ -100,7 +100,8 @@ pub(crate) enum Answer {
     State(#[borsh(deserialize_with = "bounded::<MAX_KEYS, _, _>")] Vec<PortableStateProof>),
     /// The member has proofs only from this height on.
     Pruned(Height),
-    /// The member has sealed blocks only up to this height.
+    /// The member has sealed blocks only up to this height. If that would do for a read of the latest state, the member
+    /// is waiting for a quorum to confirm it.
     Future(Height),
     /// The member cannot serve the request now.
     Busy,

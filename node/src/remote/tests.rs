@@ -21,7 +21,7 @@ use witan_types::{
 };
 
 /// The remote group, hosted by the first four validators.
-const GROUP: GroupId = GroupId(2);
+pub(crate) const GROUP: GroupId = GroupId(2);
 const MEMBERS: u8 = 4;
 /// The index of the querying node.
 const ASKER: u8 = 4;
@@ -34,7 +34,7 @@ fn seed(place: u8) -> [u8; 32] {
     [place + 101; 32]
 }
 
-fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     let validator = |place: u8| GenesisValidator {
         name: format!("n{place}"),
         key: secret(place).public(),
@@ -79,9 +79,9 @@ fn network(
 type Says = fn(&QueryKind) -> Answer;
 
 /// Returns a querying node, once it is connected to members with these behaviours.
-struct Stage {
-    runtime: Runtime,
-    elsewhere: Arc<RemoteGroups>,
+pub(crate) struct Stage {
+    pub(crate) runtime: Runtime,
+    pub(crate) elsewhere: Arc<RemoteGroups>,
 }
 
 impl Stage {
@@ -127,7 +127,15 @@ impl Stage {
         Stage { runtime, elsewhere: Arc::new(elsewhere.unwrap()) }
     }
 
-    fn read(&self, at: Option<Height>) -> Result<RemoteRead, RpcError> {
+    /// A node that has come to host all groups.
+    pub(crate) fn hosting() -> (Stage, Topology) {
+        let stage = Stage::new([honest; 4]);
+        let topology = stage.elsewhere.topology.clone();
+        topology.hosted.set(BTreeSet::from([GroupId::ROOT, GroupId(1), GROUP]));
+        (stage, topology)
+    }
+
+    pub(crate) fn read(&self, at: Option<Height>) -> Result<RemoteRead, RpcError> {
         self.runtime.block_on(self.elsewhere.state(GROUP, &keys(), at))
     }
 
@@ -136,12 +144,12 @@ impl Stage {
     }
 }
 
-fn keys() -> Vec<Key> {
+pub(crate) fn keys() -> Vec<Key> {
     let owned = |key: &Key| first_slots(&genesis(), GROUP).contains(&witan_ledger::slot_of(key));
     (0..).map(|number| Key::from(&*format!("key/{number}"))).filter(owned).take(2).collect()
 }
 
-fn id() -> TxId {
+pub(crate) fn id() -> TxId {
     TxId(Hash([9; 32]))
 }
 
@@ -274,6 +282,22 @@ fn a_read_is_never_older_than_an_earlier_proof() {
         reads_true(&stage.read(None).unwrap(), 7);
     }
     reads_true(&stage.read(Some(3)).unwrap(), 3);
+}
+
+#[test]
+fn a_read_outlasts_a_members_wait_for_its_quorum() {
+    static OPENED: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);
+    let waiting: Says = |what| match OPENED.elapsed() < READ_TIMEOUT + 4 * READ_RETRY {
+        true => Answer::Future(7),
+        false => honest(what),
+    };
+    let stage = Stage::new([waiting, |_| Answer::Busy, |_| Answer::Future(0), |_| Answer::Busy]);
+    reads_true(&stage.read(None).unwrap(), 7);
+}
+
+#[test]
+fn members_cannot_make_a_read_wait_forever() {
+    assert_eq!(Stage::new([|_| Answer::Future(7); 4]).read(None).unwrap_err().reason(), "NO_QUORUM");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use Withheld::{Abandoned, CatchingUp, Closed, Unconfirmed};
 use witan_types::Hash;
 
 const SHARD: GroupId = GroupId(1);
+const START: Tick = Tick(Duration::ZERO);
 const PEER: NodeId = NodeId(Hash([7; 32]));
 
 #[derive(Clone, Copy, Debug)]
@@ -24,8 +25,8 @@ fn after(inputs: &[Input]) -> Arc<Eligibility> {
     let mut eligibility = Arc::<Eligibility>::default();
     for input in inputs {
         match *input {
-            Root(facts) => eligibility.on_facts(GroupId::ROOT, facts),
-            Shard(facts) => eligibility.on_facts(SHARD, facts),
+            Root(facts) => eligibility.on_facts(START, GroupId::ROOT, facts),
+            Shard(facts) => eligibility.on_facts(START, SHARD, facts),
             Join => eligibility.on_joining(SHARD),
             Close => eligibility.on_closed(SHARD),
             Retire => eligibility.on_retired(SHARD),
@@ -76,8 +77,9 @@ fn every_verdict_follows_from_the_facts() {
     for (inputs, abstention, withheld, counts) in table {
         let it = after(&inputs);
         assert_eq!(it.may_vote(SHARD).err(), abstention, "{inputs:?}");
-        assert_eq!(it.may_prove_latest(SHARD).err(), withheld, "{inputs:?}");
+        assert_eq!(it.may_prove_latest(START, SHARD).err(), withheld, "{inputs:?}");
         let withheld = withheld.filter(|it| *it != Unconfirmed);
+        assert_eq!(it.may_prove_latest(Tick(Duration::MAX), SHARD).err(), withheld, "{inputs:?}");
         assert_eq!(it.may_serve_latest(SHARD).err(), withheld, "{inputs:?}");
         assert_eq!(it.may_serve_history(SHARD).err(), withheld.filter(|it| *it != CatchingUp), "{inputs:?}");
         assert_eq!(it.counts(SHARD, PEER), counts, "{inputs:?}");
@@ -97,4 +99,16 @@ fn a_peer_that_is_discounted_in_the_root_group_counts_nowhere() {
 fn a_replacement_shows_after_the_replica_has_reopened() {
     let open = Shard(well());
     assert_ne!(after(&[open]).closings(SHARD), after(&[open, Close, open]).closings(SHARD));
+}
+
+#[test]
+fn the_wait_for_a_quorum_counts_from_each_opening() {
+    let (mut it, at) = (after(&[]), |seconds| Tick(Duration::from_secs(seconds)));
+    for opened in [10, 60] {
+        it.on_facts(at(opened), SHARD, Facts::default());
+        it.on_facts(at(opened + 3), SHARD, Facts { is_in_minority: true, ..Facts::default() });
+        assert_eq!(it.may_prove_latest(at(opened + 4), SHARD), Err(Unconfirmed));
+        assert_eq!(it.may_prove_latest(at(opened + 5), SHARD), Ok(()));
+        it.on_closed(SHARD);
+    }
 }

@@ -18,10 +18,10 @@ impl<R> Host<R> {
     pub(super) fn judge(&mut self, now: Now, id: GroupId) {
         let Some(group) = self.groups.get(&id) else { return };
         if id != GroupId::ROOT {
-            return self.eligibility.on_facts(id, group.facts());
+            return self.eligibility.on_facts(now.tick, id, group.facts());
         }
         let earlier = self.eligibility.for_shards();
-        self.eligibility.on_facts(id, group.facts());
+        self.eligibility.on_facts(now.tick, id, group.facts());
         self.eligibility.on_discounted(group.discounted());
         if earlier != self.eligibility.for_shards() {
             let shards: Vec<GroupId> = self.groups.keys().copied().filter(|it| *it != id).collect();

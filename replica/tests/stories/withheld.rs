@@ -3,6 +3,7 @@
 use crate::cluster::GROUP;
 use crate::hosts::Hosts;
 use crate::recovery::copy;
+use witan_consensus::engine::Tick;
 use witan_replica::{Message, Withheld};
 use witan_types::{Action, EngineKind};
 
@@ -13,8 +14,9 @@ fn verdict(hosts: &Hosts) -> (Result<(), Withheld>, bool) {
     (host.eligibility().may_serve_latest(GROUP), hosts.status(FOLLOWER, GROUP).is_in_touch)
 }
 
+/// The verdict as if the wait for a quorum had not timed out.
 fn may_prove(hosts: &Hosts, at: usize) -> Result<(), Withheld> {
-    hosts.machines[at].host.as_ref().unwrap().eligibility().may_prove_latest(GROUP)
+    hosts.machines[at].host.as_ref().unwrap().eligibility().may_prove_latest(Tick::default(), GROUP)
 }
 
 #[test]

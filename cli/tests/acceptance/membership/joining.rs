@@ -28,7 +28,7 @@ fn a_restarted_node_waits_for_its_peers_before_it_proves_a_value_as_the_latest()
             Testnet::up(&slot, &["-n", "5", "-s", "2", "--group-nodes", "1=n0+n1+n2+n3"]).await;
         let (key, names) = (key_in_first_shard(&testnet).await, testnet.names());
         let put_old = format!("tx put {key} old --wait sealed --rpc {}", testnet.client("n3").url());
-        json(&testnet, &put_old).await;
+        let old = At::Height(json(&testnet, &put_old).await["height"].as_u64().unwrap());
         json(&testnet, "testnet stop n3").await;
         json(&testnet, &format!("tx put {key} new --wait sealed")).await;
         testnet.network.kill_all().await.unwrap();
@@ -44,10 +44,10 @@ fn a_restarted_node_waits_for_its_peers_before_it_proves_a_value_as_the_latest()
         let waits = tokio::join!(
             async { member.state(key, At::Latest, true).await.map(|_| started.elapsed()).unwrap() },
             async { member.slot(hash_slot, At::Sealed, true).await.map(|_| started.elapsed()).unwrap() },
-            until("n4 forwards the read", async || {
-                outsider.state(key, At::Latest, true).await?;
-                Ok(started.elapsed())
-            }),
+            async {
+                until("n4 reaches n3", async || Ok(outsider.state(key, old, true).await?)).await;
+                outsider.state(key, At::Latest, true).await.map(|_| started.elapsed()).unwrap()
+            },
         );
         assert!(<[_; 3]>::from(waits).iter().all(|wait| *wait >= Duration::from_secs(5)), "{waits:?}");
 

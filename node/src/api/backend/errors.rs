@@ -1,6 +1,7 @@
 //! Errors that several parts of the backend return.
 
 use crate::runtime::submission::Refused;
+use crate::topology::possible_groups;
 use witan_rpc::{NotReady, Rejection, RpcError};
 use witan_types::GroupId;
 
@@ -24,14 +25,15 @@ pub(super) fn reopening() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is reopening a ledger".into() }
 }
 
-const CATCHING_UP: &str = "the node is catching up with shard";
-
 pub(super) fn catching_up(shard: GroupId) -> RpcError {
-    RpcError::NotReady { reason: NotReady::Syncing, detail: format!("{CATCHING_UP} {shard}") }
+    RpcError::NotReady {
+        reason: NotReady::Syncing,
+        detail: format!("the node is catching up with shard {shard}"),
+    }
 }
 
 pub(super) fn is_catching_up(error: &RpcError) -> bool {
-    matches!(error, RpcError::NotReady { detail, .. } if detail.starts_with(CATCHING_UP))
+    matches!(error, RpcError::NotReady { .. }) && possible_groups().any(|shard| *error == catching_up(shard))
 }
 
 pub(super) fn unconfirmed() -> RpcError {

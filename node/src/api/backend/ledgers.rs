@@ -98,6 +98,15 @@ impl Ledgers {
         self.read_current(group, |_| Ok(()))
     }
 
+    /// Fails if a proof for `at` would present an unconfirmed tip as current, while peers may yet be connecting.
+    pub(crate) fn require_confirmed(&self, group: GroupId, at: At) -> Result<(), RpcError> {
+        if group == GroupId::ROOT || matches!(at, At::Height(_)) {
+            return Ok(());
+        }
+        let verdict = self.stores.verdicts().may_prove_latest(self.shared.now().tick, group);
+        verdict.map_err(|why| self.stores.refusal(group, why))
+    }
+
     /// Fails while a ledger is being replaced. Planners would take it for missing in a report on all groups.
     pub(crate) fn require_complete(&self) -> Result<(), RpcError> {
         let is_replaced = |group| self.require_readable(group) == Err(installing());
@@ -266,3 +275,6 @@ impl Ledgers {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -2,7 +2,7 @@
 //!
 //! Slot and record proofs are verified against the seal before they are returned.
 
-use super::errors::reopening;
+use super::errors::{reopening, unconfirmed};
 use super::ledgers::Ledgers;
 use super::tracker::{Executed, Tracker};
 use super::views::{has_expired, scan_item};
@@ -311,7 +311,7 @@ impl Prover {
         let group = self.ledgers.server_of(slot);
         let (ledgers, before) = (Arc::clone(&self.ledgers), self.ledgers.stores.verdicts());
         if prove {
-            self.ledgers.stores.require_confirmed(group, at)?;
+            self.ledgers.require_confirmed(group, at)?;
         }
         let point = self.ledgers.point(group, if prove && at == At::Latest { At::Sealed } else { at })?;
         let point = if prove { self.sealed_point(group, At::Height(point.height))? } else { point };
@@ -391,7 +391,11 @@ impl Prover {
         self.ledgers.read(group, |store| {
             if at.is_none() {
                 self.ledgers.require_current(group)?;
-                self.ledgers.stores.require_confirmed(group, At::Sealed)?;
+                match self.ledgers.require_confirmed(group, At::Sealed) {
+                    // Every release asks again after this answer, but not after `Busy`.
+                    Err(error) if error == unconfirmed() => return Ok(Answer::Future(store.sealed_tip())),
+                    verdict => verdict?,
+                }
             }
             let wanted = at.unwrap_or(at_least);
             let tip = store.sealed_tip();

@@ -5,17 +5,11 @@ use crate::remote::discarded;
 use crate::topology::{Topology, possible_groups};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::Instant;
 use witan_ledger::Store as _;
 use witan_replica::{Eligibility, Withheld};
 use witan_rpc::RpcError;
-use witan_rpc::parameter::At;
 use witan_storage::{LedgerStore, Storage};
 use witan_types::GroupId;
-
-/// How long after the node's start proofs wait for a quorum. A node that stays alone must still prove what it holds.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The hosted ledgers, even if they are withheld. Only the guards and the reports on this node hold one, in private
 /// fields, and no handler has the [`Storage`] to make another.
@@ -45,16 +39,11 @@ impl UnguardedStores {
 pub(crate) struct Stores {
     pub(super) unguarded: UnguardedStores,
     pub(crate) topology: Topology,
-    started: Instant,
 }
 
 impl Stores {
     pub(crate) fn new(storage: &Storage, topology: Topology) -> Stores {
-        Stores {
-            unguarded: UnguardedStores::new(storage, topology.clone()),
-            topology,
-            started: Instant::now(),
-        }
+        Stores { unguarded: UnguardedStores::new(storage, topology.clone()), topology }
     }
 
     pub(crate) fn hosted(&self) -> Vec<GroupId> {
@@ -106,17 +95,6 @@ impl Stores {
         }
     }
 
-    /// Fails if a proof for `at` would present an unconfirmed tip as current, while peers may yet be connecting.
-    pub(crate) fn require_confirmed(&self, shard: GroupId, at: At) -> Result<(), RpcError> {
-        match at {
-            _ if shard == GroupId::ROOT || self.started.elapsed() >= CONFIRMATION_TIMEOUT => Ok(()),
-            At::Height(_) => Ok(()),
-            At::Latest | At::Sealed => {
-                self.verdicts().may_prove_latest(shard).map_err(|why| self.refusal(shard, why))
-            }
-        }
-    }
-
     pub(crate) fn is_catching_up(&self, shard: GroupId) -> bool {
         shard != GroupId::ROOT && self.verdicts().may_serve_latest(shard) == Err(Withheld::CatchingUp)
     }
@@ -125,7 +103,7 @@ impl Stores {
         self.verdicts().may_serve_history(group) == Err(Withheld::Closed)
     }
 
-    fn refusal(&self, group: GroupId, why: Withheld) -> RpcError {
+    pub(super) fn refusal(&self, group: GroupId, why: Withheld) -> RpcError {
         match why {
             Withheld::Abandoned => discarded(group),
             // A ledger has no block during an installation, which takes too long to wait for.

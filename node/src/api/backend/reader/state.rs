@@ -73,7 +73,7 @@ impl Reader {
             at
         };
         self.ledgers.read(group, |store| {
-            self.ledgers.stores.require_confirmed(group, at)?;
+            self.ledgers.require_confirmed(group, at)?;
             let (point, entry) = self.read_entry(group, key, at)?;
             let sealed = store.sealed_tip();
             if point.height > sealed || sealed == 0 {
