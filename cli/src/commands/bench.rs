@@ -3,6 +3,7 @@
 mod calls;
 mod fallbacks;
 mod flood;
+mod overload;
 mod protocol;
 mod rate;
 mod workload;
@@ -35,6 +36,7 @@ Example:
   witan bench -e hotstuff,pbft,raft --dead 1
   witan bench -e hotstuff,pbft,raft,paxos,primary-backup --tolerate 1
   witan bench --rate 50% --dead 1
+  witan bench --overload 3,10
   witan bench -n 3 -e raft --clients 256 --value-size 256
   witan bench --workload hot-keys
   witan bench --workload strict-read -n 4 -e hotstuff
@@ -50,6 +52,9 @@ By default, the load keeps as many requests in flight as --target allows. --batc
 
 --rate sends on schedule and measures latency from the scheduled time. For a percentage, peak throughput is measured
 first. With --dead, the rate is also offered with those validators down from the start, and with them killed midway.
+
+--overload measures peak throughput, and then offers each multiple of it to the same network, ignoring retry hints.
+Goodput, median latency and a light client beside the load are measured after --warm-up.
 
 --across uses one client per node unless --clients is given. With one shard, only 0% is measured.
 
@@ -173,6 +178,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TX_PER_S|PERCENT", conflicts_with_all = ["across", "calls", "flood", "clients"])]
     #[arg(default_value_ifs = [("workload", "trickle", "1")])]
     rate: Option<Rate>,
+    /// Measure goodput and refusals at these multiples of peak throughput, such as 3,10
+    #[arg(long, value_delimiter = ',', value_name = "FACTOR", value_parser = clap::value_parser!(u8).range(1..=100))]
+    #[arg(conflicts_with_all = ["across", "calls", "flood", "rate", "clients", "dead", "workload", "size", "value_size"])]
+    overload: Vec<u8>,
     /// Closed loop: number of clients, each with one request in flight
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=MAX_CLIENTS))]
     #[arg(default_value_ifs = [("workload", "one-client", "1"), ("workload", "many-clients", "256")])]
@@ -242,6 +251,19 @@ impl Args {
         value.map_or(self.size, |bytes| bytes.saturating_add(MIN_LOAD_BYTES))
     }
 
+    fn plan(&self, nodes: Vec<BenchNode>, offer: Offer) -> BenchPlan {
+        BenchPlan {
+            nodes,
+            warm_up: self.warm_up,
+            window: self.window,
+            offer,
+            batch: self.batch.map(usize::from),
+            tx_bytes: self.tx_bytes(),
+            keys: self.keys,
+            seed: self.seed,
+        }
+    }
+
     /// A closed loop: what goes out when without --rate.
     fn closed(&self) -> Offer {
         self.clients.map_or(Offer::Target(self.target), |clients| Offer::Clients(clients.into()))
@@ -279,6 +301,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     if !args.across.is_empty() {
         return across(&args, context).await;
+    }
+    if !args.overload.is_empty() {
+        return Box::pin(overload::run(&args, context)).await;
     }
     args.check_workload()?;
     if args.workload == Some(Workload::HotKeys) {
@@ -439,16 +464,7 @@ async fn on_its_own_network(
     let live = args.nodes - dead;
     context.output.note(&format!("{loaded}: starting {live} of {} validators", args.nodes));
     let measured = async |network: &mut Network| {
-        let plan = BenchPlan {
-            nodes: start(network, live, args, context).await?,
-            warm_up: args.warm_up,
-            window: args.window,
-            offer,
-            batch: args.batch.map(usize::from),
-            tx_bytes: args.tx_bytes(),
-            keys: args.keys,
-            seed: args.seed,
-        };
+        let plan = args.plan(start(network, live, args, context).await?, offer);
         bench::run_layout(&plan, args.layout(&plan).await?, &mut |what| context.output.note(what))
             .await
             .map_err(CliError::failed)

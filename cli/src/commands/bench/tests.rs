@@ -72,6 +72,8 @@ fn an_open_loop_has_no_clients_and_a_value_has_one_size() {
     for wrong in [
         &["--rate", "1", "--clients", "2"][..],
         &["--size", "300", "--value-size", "256"],
+        &["--overload", "0"],
+        &["--overload", "3", "--rate", "1"],
         &["--keys", "0"],
         &["--clients", "0"],
         &["--batch", "101"],

@@ -56,6 +56,18 @@ fn hot_keys_are_transferred_and_read_in_one_shard_and_in_three() {
     });
 }
 
+#[test]
+fn an_overload_is_committed_or_refused_with_a_hint() {
+    from_nothing(EngineKind::Raft, async |engine| {
+        let reports = bench(engine, &["-n", "1", "--overload", "3"]).await;
+        let run = &reports[0]["overloads"][0];
+        let count = |name: &str| run[name].as_u64().unwrap();
+        assert!(count("accepted") > 0 && count("lost") == 0, "{run}");
+        assert_eq!(count("accepted") + count("refused_with_hint"), count("sent"), "{run}");
+        assert_eq!(run["light_client"]["failed"], 0, "{run}");
+    });
+}
+
 async fn bench(engine: EngineKind, arguments: &[&str]) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let engine = engine.to_string();

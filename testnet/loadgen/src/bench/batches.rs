@@ -1,5 +1,6 @@
 //! The benchmark's batched load, which submits batches and tracks their commits.
 
+use super::fates::{Answer, Fates};
 use super::stalls::Stalls;
 use super::submission::{Following, submit};
 use super::{BenchError, BenchNode, process};
@@ -10,6 +11,8 @@ use hdrhistogram::Histogram;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout_at;
@@ -19,11 +22,15 @@ use witan_types::TxId;
 
 /// The time allowed for in-flight transactions to commit after the window.
 pub(super) const DRAIN: Duration = Duration::from_secs(15);
+/// The further time allowed before the nodes are asked about lost transactions.
+const SETTLE: Duration = Duration::from_secs(45);
 
 /// An event from a submission or subscription task.
 pub(super) enum Event {
     /// These transactions were seen to commit.
     Committed { ids: Vec<TxId>, seen: Instant },
+    /// These transactions were answered, or sent again.
+    Answers(Vec<(TxId, Answer)>),
     /// A node applied backpressure to part of a batch, which will be retried.
     Full,
     /// `refused` transactions of a batch failed and will not be retried.
@@ -58,7 +65,10 @@ pub(super) struct Driver<'a> {
     inbox: UnboundedReceiver<Event>,
     load: Vec<Prepared>,
     batch: usize,
-    batch_of: HashMap<TxId, usize>,
+    /// The batch and the latest answer of each transaction that has not committed.
+    uncommitted: HashMap<TxId, (usize, Answer)>,
+    /// Ends the retries of all submissions.
+    stopped: Arc<AtomicBool>,
     pub(super) batches: Vec<Batch>,
     pub(super) next: usize,
     pub(super) in_flight: usize,
@@ -91,7 +101,12 @@ impl<'a> Driver<'a> {
             nodes,
             clients,
             batches: load.chunks(batch).map(|part| Batch { since: None, open: part.len() }).collect(),
-            batch_of: load.iter().enumerate().map(|(index, one)| (one.id, index / batch)).collect(),
+            stopped: Arc::default(),
+            uncommitted: load
+                .iter()
+                .enumerate()
+                .map(|(index, one)| (one.id, (index / batch, Answer::Awaited)))
+                .collect(),
             load,
             batch,
             next: 0,
@@ -131,12 +146,29 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// Stops retrying, lets the nodes work off their backlog, and finds out what became of the open transactions.
+    pub(super) async fn settle(mut self) -> Fates {
+        self.stopped.store(true, Ordering::Relaxed);
+        self.uncommitted.retain(|_, (number, answer)| {
+            let batch = self.batches.get(*number);
+            *answer != Answer::Failed && batch.is_some_and(|batch| batch.since.is_some() && batch.open > 0)
+        });
+        let (before, end) = (self.commits, Instant::now() + SETTLE);
+        let may_commit = |(_, answer): &(usize, Answer)| matches!(answer, Answer::Awaited | Answer::Accepted);
+        while Instant::now() < end && (!self.inbox.is_empty() || self.uncommitted.values().any(may_commit)) {
+            timeout_at(end.into(), self.receive()).await.ok();
+        }
+        let open = self.uncommitted.into_iter().map(|(id, (_, answer))| (id, answer)).collect();
+        let mut fates = Fates::ask(&self.clients, open).await;
+        fates.committed_late += self.commits - before;
+        fates
+    }
+
     /// Sends a batch to a node chosen round-robin, with the others as fallbacks.
     fn send(&self, number: usize) {
         let batch = self.load.chunks(self.batch).nth(number).unwrap_or_default();
-        let transactions = batch.iter().map(|one| one.bytes.clone()).collect();
         let nodes = Failover::new(self.clients.clone(), number);
-        tokio::spawn(submit(nodes, number, transactions, self.events.clone()));
+        tokio::spawn(submit(nodes, number, batch.to_vec(), self.events.clone(), Arc::clone(&self.stopped)));
     }
 
     /// Kills all but the first `live` nodes and resubmits their uncommitted batches to the rest. A
@@ -168,6 +200,16 @@ impl<'a> Driver<'a> {
                     self.stalls.committed(seen, self.in_flight > 0);
                 }
             }
+            Event::Answers(answers) => {
+                for (id, answer) in answers {
+                    // A node may still hold what another refuses after a kill.
+                    if let Some((_, latest)) = self.uncommitted.get_mut(&id)
+                        && (*latest != Answer::Accepted || answer == Answer::Failed)
+                    {
+                        *latest = answer;
+                    }
+                }
+            }
             Event::Full => {
                 self.mempool_full += 1;
                 self.pace.refused();
@@ -181,7 +223,7 @@ impl<'a> Driver<'a> {
     }
 
     fn committed(&mut self, id: &TxId, seen: Instant) {
-        let Some(number) = self.batch_of.remove(id) else {
+        let Some((number, _)) = self.uncommitted.remove(id) else {
             return;
         };
         let Some(since) = self.batches.get(number).and_then(|batch| batch.since) else {

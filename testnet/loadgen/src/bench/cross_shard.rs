@@ -2,6 +2,7 @@
 //! per transaction for a given shard count and cross-shard percentage.
 
 use super::batches::usage;
+use super::submission::backpressure_delay;
 use super::{BATCH, BenchError, BenchNode};
 use crate::load::GroupKeys;
 use serde::Serialize;
@@ -9,10 +10,10 @@ use std::fmt;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use witan_checks::unix_ms;
-use witan_rpc::{At, Client, ClientError, Order, RpcError, TransactionDetail, TransactionState, Wait};
+use witan_rpc::{At, Client, Order, TransactionDetail, TransactionState, Wait};
 use witan_types::{
     Account, ChainId, Check, EngineKind, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction,
-    Transaction, TxId, Wire as _, sha256,
+    Transaction, Wire as _, sha256,
 };
 
 /// The number of signing accounts.
@@ -241,17 +242,19 @@ async fn submit_all(
     futures::future::try_join_all(to_each).await.map(drop)
 }
 
-/// Submits a batch, retrying transactions that hit a full mempool, and waits for the backlog to
+/// Submits a batch, retrying transactions that meet backpressure, and waits for the backlog to
 /// shrink.
 async fn submit(client: &Client, batch: &[SignedTransaction]) -> Result<(), BenchError> {
     let mut rest: Vec<Vec<u8>> = batch.iter().map(SignedTransaction::encode).collect();
     while !rest.is_empty() {
-        let answers = client.submit_batch(rest.clone()).await?;
-        let full = |answer: &Result<(TxId, TransactionState), ClientError>| {
-            let error = answer.as_ref().err().and_then(ClientError::rpc);
-            matches!(error, Some(RpcError::MempoolFull { .. }))
+        let delays: Vec<Option<Duration>> = match client.submit_batch(rest.clone()).await {
+            Ok(items) => items.iter().map(|item| item.as_ref().err().and_then(backpressure_delay)).collect(),
+            Err(error) => vec![Some(backpressure_delay(&error).ok_or(error)?); rest.len()],
         };
-        rest = rest.into_iter().zip(&answers).filter(|(_, it)| full(it)).map(|(bytes, _)| bytes).collect();
+        rest = rest.into_iter().zip(&delays).filter_map(|(bytes, delay)| delay.map(|_| bytes)).collect();
+        if let Some(delay) = delays.into_iter().flatten().max() {
+            sleep(delay).await;
+        }
         while waiting(client).await? > MAX_WAITING {
             sleep(Duration::from_millis(10)).await;
         }

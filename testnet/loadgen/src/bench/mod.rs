@@ -11,6 +11,7 @@
 //! - [`run_hot_keys`] measures throughput under contention.
 //! - [`run_mix`] measures strict reads, alone or among writes.
 //! - [`run_calls`] measures individual RPC methods against a no-op baseline.
+//! - [`run_overload`] measures goodput and refusals at multiples of the peak.
 //! - [`run_flood`] measures the effect of an RPC flood on block intervals.
 //!
 //! `docs/performance.md` has the results and the commands that produce them.
@@ -19,9 +20,11 @@ mod batches;
 mod calls;
 mod connection;
 mod cross_shard;
+mod fates;
 mod flood;
 mod hot_keys;
 mod mix;
+mod overload;
 mod preload;
 pub mod process;
 mod report;
@@ -36,9 +39,11 @@ mod window;
 
 pub use calls::{CallsPlan, CallsReport, MethodFigures, no_op, run_calls};
 pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across, run_across_under};
+pub use fates::Fates;
 pub use flood::{FloodPlan, FloodReport, Flooded, flood, run_flood};
 pub use hot_keys::{HotKeysPlan, HotKeysReport, run_hot_keys};
 pub use mix::{Mix, MixPlan, MixReport, run_mix};
+pub use overload::{LightClient, Offers, Overload, OverloadReport, run_overload};
 pub use report::{AfterKill, BenchReport, Offered};
 pub use run::{BenchNode, BenchPlan, Offer, run, run_layout};
 pub use suite::{EngineRun, Suite, WithDead, WithKilled};

@@ -1,5 +1,6 @@
 //! The report of the main benchmark.
 
+use super::Fates;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -67,6 +68,8 @@ pub struct BenchReport {
     pub failed: u64,
     /// The number of submitted transactions still uncommitted at the end of the drain period.
     pub lost: u64,
+    /// What became of them, after a further wait without retries.
+    pub lost_fates: Fates,
     /// Whether the presigned transactions ran out, which ended the window early.
     pub load_ran_out: bool,
     /// The additional results of an open-loop run.
@@ -162,11 +165,9 @@ impl fmt::Display for BenchReport {
             self.share_of_limit,
             limit_tx_per_s(*cores, *nodes, self.verify_us)
         )?;
-        write!(
-            f,
-            "  lost {}, failed submissions {}, mempool full {} times",
-            self.lost, self.failed, self.mempool_full
-        )?;
+        write!(f, "  lost {}", self.lost)?;
+        self.lost_fates.write(f)?;
+        write!(f, ", failed submissions {}, mempool full {} times", self.failed, self.mempool_full)?;
         if self.load_ran_out {
             write!(f, "\n  the measurement ended early because the presigned transactions ran out")?;
         }

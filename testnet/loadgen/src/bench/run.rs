@@ -3,7 +3,7 @@
 use super::batches::{DRAIN, Driver, Usage, resident_bytes};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
 use super::verify_cost::{self, cheapest_verify_us};
-use super::{BATCH, BenchError, preload, process, token, unbatched};
+use super::{BATCH, BenchError, Fates, preload, process, token, unbatched};
 use crate::latency::histogram;
 use crate::load::{Layout, LoadPlan, Pace, Schedule, presign};
 use crate::open_loop::{OpenLoop, Submitter as _};
@@ -15,7 +15,7 @@ use witan_rpc::Client;
 use witan_types::{EngineKind, GroupId};
 
 /// The maximum number of presigned transactions.
-const MAX_PREPARED: usize = 3_000_000;
+pub(super) const MAX_PREPARED: usize = 3_000_000;
 /// The fraction of the verification limit that the presigned load can sustain.
 const SUPPLIED_FRACTION: f64 = 0.75;
 /// The highest rate of unbatched transactions that the presigned load can sustain.
@@ -141,25 +141,20 @@ pub async fn run_layout(
     let engine =
         groups.first().and_then(|group| genesis.genesis.engine(*group)).ok_or(BenchError::NoGroups)?;
     let lifetime = Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms);
-    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let cores = cores();
 
     let count = verify_cost::BATCH;
     let mut load = LoadPlan::scattered(genesis.chain, plan.seed, count, plan.tx_bytes, 0);
     let sample = presign(&load);
     let before_us = cheapest_verify_us(&sample).unwrap_or(f64::INFINITY);
     load.count = plan.supply(cores, before_us);
-    let signing = Duration::from_secs((load.count / (SIGNATURES_PER_CORE * cores)) as u64 + 1);
-    let needed = signing + plan.warm_up + plan.window + DRAIN;
-    if needed > lifetime {
-        return Err(BenchError::TooLong { needed, lifetime });
-    }
+    check_lifetime(load.count, plan.warm_up + plan.window + DRAIN, lifetime)?;
     if let Some(keys) = plan.keys {
         notify(&format!("writing {keys} keys"));
         preload::write(plan, &clients, &genesis, keys).await?;
     }
     load.layout = layout;
-    // Stay below the lifetime limit, since block time may lag behind this clock.
-    load.expires_at_ms = unix_ms() + millis(lifetime) * 9 / 10;
+    load.expires_at_ms = expiry_ms(lifetime);
     notify(&format!("signing {} transactions", load.count));
     let prepared = presign(&load);
     let tx_bytes = match (&load.layout, prepared.first()) {
@@ -189,6 +184,21 @@ pub async fn run_layout(
     Ok(BenchReport { tx_bytes, ..report })
 }
 
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}
+
+/// Checks that transactions live long enough to sign `count` of them and then run for `time`.
+pub(super) fn check_lifetime(count: usize, time: Duration, lifetime: Duration) -> Result<(), BenchError> {
+    let needed = Duration::from_secs((count / (SIGNATURES_PER_CORE * cores())) as u64 + 1) + time;
+    if needed > lifetime { Err(BenchError::TooLong { needed, lifetime }) } else { Ok(()) }
+}
+
+/// Returns an expiry below the lifetime limit, since block time may lag behind this clock.
+pub(super) fn expiry_ms(lifetime: Duration) -> u64 {
+    unix_ms() + millis(lifetime) * 9 / 10
+}
+
 /// The raw measurements of a run.
 pub(super) struct Measured {
     pub(super) from: Usage,
@@ -202,6 +212,7 @@ pub(super) struct Measured {
     pub(super) failed: u64,
     pub(super) last_failure: String,
     pub(super) lost: u64,
+    pub(super) lost_fates: Fates,
     pub(super) load_ran_out: bool,
     /// The additional results of an open-loop run.
     pub(super) offered: Option<Offered>,
@@ -217,7 +228,7 @@ async fn closed_loop(plan: &BenchPlan, mut driver: Driver<'_>) -> Result<Measure
     let latencies_us = std::mem::replace(&mut driver.latencies_us, histogram());
     let (in_flight, load_ran_out) = (driver.in_flight, driver.next_unsent().is_none());
     driver.drain().await;
-    let measured = Measured::of(driver, (from, to), latencies_us.len())?;
+    let measured = Measured::of(driver, (from, to), latencies_us.len()).await?;
     Ok(Measured { latencies_us, load_ran_out, in_flight, ..measured })
 }
 
@@ -252,7 +263,7 @@ async fn open_loop(
     driver.drain().await;
     driver.count_lost();
     let (late, stalls) = (open_loop.late, driver.stalls.over(Instant::now()));
-    let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
+    let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed).await? };
     // Count by the schedule, so that rejected and unsent transactions are included.
     let transactions = schedule.count(plan.window);
     #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
@@ -275,7 +286,11 @@ async fn open_loop(
 
 impl Measured {
     /// Collects the measurements from a finished driver.
-    fn of(driver: Driver<'_>, (from, to): (Usage, Usage), committed: u64) -> Result<Measured, BenchError> {
+    async fn of(
+        driver: Driver<'_>,
+        (from, to): (Usage, Usage),
+        committed: u64,
+    ) -> Result<Measured, BenchError> {
         Ok(Measured {
             from,
             to,
@@ -285,8 +300,9 @@ impl Measured {
             mempool_full: driver.mempool_full,
             failed: driver.failed,
             lost: driver.open_transactions(),
-            latencies_us: driver.latencies_us,
-            last_failure: driver.last_failure,
+            latencies_us: driver.latencies_us.clone(),
+            last_failure: driver.last_failure.clone(),
+            lost_fates: driver.settle().await,
             load_ran_out: false,
             offered: None,
         })
@@ -345,6 +361,7 @@ impl Measured {
             mempool_full: self.mempool_full,
             failed: self.failed,
             lost: self.lost,
+            lost_fates: self.lost_fates,
             load_ran_out: self.load_ran_out,
             offered: self.offered,
         })

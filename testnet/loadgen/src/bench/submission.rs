@@ -1,6 +1,10 @@
 //! Batch submission, and the block subscription that observes commits.
 
 use super::batches::Event;
+use super::fates::Answer;
+use crate::load::Prepared;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::AbortHandle;
@@ -26,12 +30,14 @@ type Items = Vec<Result<(TxId, TransactionState), ClientError>>;
 pub(super) async fn submit(
     mut nodes: Failover<Vec<Client>>,
     batch: usize,
-    mut rest: Vec<Vec<u8>>,
+    mut rest: Vec<Prepared>,
     events: UnboundedSender<Event>,
+    stopped: Arc<AtomicBool>,
 ) {
     let give_up = |refused, why| drop(events.send(Event::Failed { batch, refused, why }));
     while !rest.is_empty() {
         let answered = nodes.call(|client| submit_to(client, &rest, &events)).await;
+        events.send(Event::Answers(answers(&rest, &answered))).ok();
         let retry_after = match answered {
             Ok(Ok(items)) => {
                 let (full, after, failure) = split_results(&rest, items);
@@ -48,26 +54,43 @@ pub(super) async fn submit(
         if !rest.is_empty() {
             events.send(Event::Full).ok();
             sleep(retry_after).await;
+            if stopped.load(Ordering::Relaxed) {
+                return;
+            }
+            events.send(Event::Answers(rest.iter().map(|one| (one.id, Answer::Awaited)).collect())).ok();
         }
+    }
+}
+
+/// Returns what a response means for each transaction of a batch.
+fn answers(batch: &[Prepared], response: &Result<Result<Items, ClientError>, String>) -> Vec<(TxId, Answer)> {
+    let refusal = |error: &ClientError| retry_after(error).map_or(Answer::Failed, |_| Answer::Refused);
+    let ids = batch.iter().map(|one| one.id);
+    match response {
+        Ok(Ok(items)) => ids
+            .zip(items.iter().map(|item| item.as_ref().map_or_else(refusal, |_| Answer::Accepted)))
+            .collect(),
+        Ok(Err(error)) => ids.map(|id| (id, refusal(error))).collect(),
+        Err(_) => ids.map(|id| (id, Answer::Failed)).collect(),
     }
 }
 
 /// Submits to one node. The outer error is a transport failure, which causes a failover.
 async fn submit_to(
     client: &Client,
-    batch: &[Vec<u8>],
+    batch: &[Prepared],
     events: &UnboundedSender<Event>,
 ) -> Result<Result<Items, ClientError>, String> {
     let answer = match batch {
         [alone] => {
-            Reach::submit(client, alone.clone(), Wait::Committed, SINGLE_TIMEOUT).await.map(|status| {
+            Reach::submit(client, alone.bytes.clone(), Wait::Committed, SINGLE_TIMEOUT).await.map(|status| {
                 if status.status == TransactionState::Committed {
                     events.send(Event::Committed { ids: vec![status.tx_id], seen: Instant::now() }).ok();
                 }
                 vec![Ok((status.tx_id, status.status))]
             })
         }
-        _ => client.submit_batch(batch.to_vec()).await,
+        _ => client.submit_batch(batch.iter().map(|one| one.bytes.clone()).collect()).await,
     };
     match answer {
         Err(error @ ClientError::Transport { .. }) => Err(error.to_string()),
@@ -77,15 +100,15 @@ async fn submit_to(
 
 /// Returns the transactions to retry, the retry delay, and the number rejected with the last
 /// reason.
-fn split_results(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<(usize, String)>) {
+fn split_results<T: Clone>(batch: &[T], items: Items) -> (Vec<T>, Duration, Option<(usize, String)>) {
     let (mut full, mut after, mut failure) = (Vec::new(), Duration::ZERO, None);
-    for (bytes, item) in batch.iter().zip(items) {
+    for (one, item) in batch.iter().zip(items) {
         let Err(error) = item else {
             continue;
         };
         match backpressure_delay(&error) {
             Some(time) => {
-                full.push(bytes.clone());
+                full.push(one.clone());
                 after = after.max(time);
             }
             None => {
@@ -98,7 +121,7 @@ fn split_results(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Op
 }
 
 /// Returns the retry delay if the error signals backpressure.
-fn backpressure_delay(error: &ClientError) -> Option<Duration> {
+pub(super) fn backpressure_delay(error: &ClientError) -> Option<Duration> {
     retry_after(error).map(|delay| delay.clamp(Duration::from_millis(1), Duration::from_secs(1)))
 }
 

@@ -4,7 +4,7 @@
 use super::batches::{resident_bytes, usage};
 use super::connection::{Connection, Requests, Transport, contains, submission};
 use super::run::Measured;
-use super::{BenchError, BenchPlan};
+use super::{BenchError, BenchPlan, Fates};
 use crate::latency::{histogram, micros};
 use crate::load::Prepared;
 use std::io;
@@ -69,6 +69,7 @@ pub(super) async fn measure(
         failed: 0,
         last_failure: "none".into(),
         lost: 0,
+        lost_fates: Fates::default(),
         load_ran_out: requests.ran_out(),
         offered: None,
     };

@@ -93,6 +93,19 @@ fn a_lost_transaction_counts_until_the_end() {
 }
 
 #[tokio::test]
+async fn lost_transactions_are_told_apart_from_each_other_and_from_failures() {
+    let (load, now) = (load(4), Instant::now());
+    let ids = ids(&load);
+    let mut driver = submitted(load, now);
+    let answers = [Answer::Accepted, Answer::Refused, Answer::Refused, Answer::Failed];
+    driver.handle(Event::Answers(ids.iter().copied().zip(answers).collect()));
+    driver.handle(Event::Failed { batch: 0, refused: 1, why: "expired".into() });
+    assert_eq!(driver.open_transactions(), 3);
+    driver.events.send(Event::Committed { ids: vec![ids[0]], seen: now }).unwrap();
+    assert_eq!(driver.settle().await, Fates { committed_late: 1, refused: 2, ..Fates::default() });
+}
+
+#[tokio::test]
 async fn an_open_loop_submits_all_due_batches_and_measures_from_the_scheduled_time() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = Client::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();

@@ -17,7 +17,7 @@ mod report;
 pub use report::{CallsReport, MethodFigures};
 
 use super::BenchError;
-use super::connection::{Connection, Requests, Transport, request};
+use super::connection::{Connection, Requests, Transport, contains, request};
 use crate::latency::histogram;
 use crate::load::presign::{LoadPlan, Prepared, presign};
 use hdrhistogram::Histogram;
@@ -206,6 +206,10 @@ async fn call_until(
         let answer = connection.call(body).await?;
         let took = micros(sent.elapsed());
         if !answer.windows(RESULT.len()).any(|part| part == RESULT) {
+            // The node's backlog is full, and further calls would measure only refusals.
+            if contains(answer, "retryAfterMs") {
+                break;
+            }
             return Err(io::Error::other(String::from_utf8_lossy(answer).into_owned()));
         }
         times.saturating_record(took);

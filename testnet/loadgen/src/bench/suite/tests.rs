@@ -33,6 +33,7 @@ fn report(engine: EngineKind, tx_per_s: f64, p99_ms: f64) -> BenchReport {
         mempool_full: 0,
         failed: 0,
         lost: 0,
+        lost_fates: Default::default(),
         load_ran_out: false,
         offered: None,
     }
