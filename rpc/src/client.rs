@@ -118,6 +118,11 @@ impl ClientError {
                 "pass a token from `witan token add` or rpc.auth (--rpc-token FILE), or put a proxy's \
                  user:password@ in the URL"
             }
+            // The variant does not say which limit was reached.
+            ClientError::Rpc(RpcError::RateLimited { .. }) => {
+                "retry later: the node is at its limit of connections (rpc.max_connections) or of calls; use \
+                 tx_submitBatch to send transactions in bulk"
+            }
             ClientError::Rpc(error) => error.hint(),
             ClientError::Other(view) => view.hint().unwrap_or("rpc.discover lists every method of the node"),
             ClientError::Transport { .. } => {

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod bad_input;
 mod certificates;
+mod connections;
 mod listing;
 mod outcome;
 mod proofs;

@@ -17,6 +17,7 @@ use witan_input::text::excerpt;
 const RETRY_AFTER_MS: u64 = 1000;
 /// The most characters of a redirect's target that are shown.
 const MAX_LOCATION_CHARS: usize = 200;
+const MAY_BE_FULL: &str = "the node may have stopped or reached rpc.max_connections";
 const TRY_HTTPS: &str = "if this port expects TLS, use https://";
 
 /// Translates the error of a call.
@@ -103,7 +104,7 @@ fn explain_connection(error: &(dyn Error + 'static), is_tls: bool) -> String {
             || matches!(cause.downcast_ref(), Some(WsHandshakeError::Transport(_)))
     };
     if !is_tls && causes(error).any(is_refused) {
-        return format!("{}; {TRY_HTTPS}", describe(error));
+        return format!("{}; {MAY_BE_FULL}; {TRY_HTTPS}", describe(error));
     }
     describe(error)
 }

@@ -8,7 +8,10 @@ use super::RpcConfig;
 use super::jsonrpc::answer::{Answer, Answers, Draft, error_under};
 use super::jsonrpc::fault::Fault;
 use super::jsonrpc::request::{self, Call, CallId, Message, Request};
+use super::limits::source::Source;
+use super::transport::at_limit::{self, Action, Listener};
 use super::transport::http::{HttpAnswer, Received, receive, refuse, reply, too_large};
+use super::transport::one_shot::{OneShots, answer_once};
 use crate::download::Download;
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};
@@ -27,6 +30,7 @@ use jsonrpsee::server::{HttpRequest, serve_with_graceful_shutdown, stop_channel}
 use serde_json::Value;
 use std::fs::Permissions;
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -129,6 +133,8 @@ async fn accept(listener: UnixListener, front: Front) {
     // The handle is kept for as long as connections are accepted: dropped, it would stop them.
     let (stop, _handle) = stop_channel();
     let room = Arc::new(tokio::sync::Semaphore::new(MAX_CONNECTIONS));
+    let mut overflow = OneShots::new(Listener::Admin);
+    let owner = Source::of(Ipv4Addr::LOCALHOST.into());
     loop {
         let (socket, address) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -138,7 +144,12 @@ async fn accept(listener: UnixListener, front: Front) {
                 continue;
             }
         };
-        let Ok(place) = Arc::clone(&room).try_acquire_owned() else { continue };
+        let Ok(place) = Arc::clone(&room).try_acquire_owned() else {
+            overflow
+                .spawn(owner, answer_once(socket, move |request| too_many_connections(owner, request)))
+                .await;
+            continue;
+        };
         let front = front.clone();
         let stopped = stop.clone().shutdown();
         tokio::spawn(async move {
@@ -158,6 +169,16 @@ async fn accept(listener: UnixListener, front: Front) {
             drop(place);
         });
     }
+}
+
+async fn too_many_connections(owner: Source, request: HttpRequest<Incoming>) -> Result<HttpAnswer, BoxError> {
+    Listener::Admin.record(Action::Refused, owner);
+    let message = format!("too many connections: the admin socket serves {MAX_CONNECTIONS} at a time");
+    // A download's errors are not JSON-RPC.
+    if request.method() == hyper::Method::GET {
+        return refuse(StatusCode::TOO_MANY_REQUESTS, &message);
+    }
+    at_limit::refusal(&message, request.into_body()).await
 }
 
 /// Answers the owner's requests.

@@ -1,30 +1,24 @@
 //! The metrics port, and the RPC server's own metrics.
 
+use super::limits::source::Source;
+use super::transport::at_limit::Listener;
 use super::transport::http::{HttpAnswer, refuse};
 use super::transport::listen::bind;
+use super::transport::one_shot::{OneShots, answer_once};
 use super::transport::probes::Probe;
 use crate::view::Health;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
 use jsonrpsee::core::BoxError;
-use std::collections::VecDeque;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-/// The most connections at a time. One more closes the oldest, so that idle connections cannot keep a probe out.
-const MAX_CONNECTIONS: usize = 32;
-/// How long one may last: it gets one answer.
-const MAX_TIME: Duration = Duration::from_secs(10);
 /// How long to wait after the system refused a connection (out of file descriptors, say).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -78,37 +72,19 @@ async fn accept<R>(listener: TcpListener, route: R)
 where
     R: Fn(&str) -> Result<HttpAnswer, BoxError> + Clone + Send + 'static,
 {
-    let mut open: VecDeque<JoinHandle<()>> = VecDeque::new();
+    let mut open = OneShots::new(Listener::Metrics);
     loop {
-        let socket = match listener.accept().await {
-            Ok((socket, _)) => socket,
+        let (socket, remote) = match listener.accept().await {
+            Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "a metrics connection could not be accepted");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        open.retain(|connection| !connection.is_finished());
-        if open.len() >= MAX_CONNECTIONS
-            && let Some(oldest) = open.pop_front()
-        {
-            oldest.abort();
-            // Its socket stays open until the task has ended.
-            if oldest.await.is_err() {
-                tracing::debug!("a metrics connection above the limit was closed");
-            }
-        }
         let route = route.clone();
-        let answer = service_fn(move |request: Request<Incoming>| {
-            ready(route(request.uri().path()).map_err(io::Error::other))
-        });
-        let connection =
-            http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(socket), answer);
-        open.push_back(tokio::spawn(async move {
-            if !matches!(timeout(MAX_TIME, connection).await, Ok(Ok(()))) {
-                tracing::debug!("a metrics connection ended early");
-            }
-        }));
+        let answer = move |request: Request<Incoming>| ready(route(request.uri().path()));
+        open.spawn(Source::of(remote.ip()), answer_once(socket, answer)).await;
     }
 }
 

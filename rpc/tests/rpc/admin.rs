@@ -215,3 +215,15 @@ async fn the_socket_works_at_a_path_that_fits_no_socket_address() {
     let bundle = witan_rpc::call_admin(&path, "admin_debugBundle", json!({})).await;
     assert_eq!(bundle.unwrap(), json!({"version": 1}));
 }
+
+#[tokio::test]
+async fn a_connection_above_the_limit_is_told_so() {
+    let (_folder, path, _) = socket().await;
+    let _open = futures::future::try_join_all((0..16).map(|_| UnixStream::connect(&path))).await.unwrap();
+    let call = witan_rpc::call_admin(&path, "admin_debugBundle", json!({})).await.unwrap_err();
+    assert_eq!(call.kind(), std::io::ErrorKind::ResourceBusy);
+    let download = AdminDownload::start(&path, &Download::Snapshot { scratch: None }).await.unwrap_err();
+    for error in [call, download] {
+        assert!(error.to_string().contains("too many connections"), "{error}");
+    }
+}

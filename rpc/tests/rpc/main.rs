@@ -10,6 +10,7 @@
 mod access;
 mod admin;
 mod chain;
+mod connections;
 mod encodings;
 mod explorer;
 mod faults;

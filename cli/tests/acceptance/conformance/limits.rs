@@ -125,32 +125,28 @@ pub(crate) async fn small(testnet: &Testnet) {
     connections(rpc).await;
 }
 
-/// As many connections as there may be, of either kind; one more is closed, and one fewer makes room.
+/// As many WebSockets as there may be connections; one more is refused, and one fewer makes room.
 async fn connections(rpc: &str) {
     let mut open = until("six connections fit", async || {
         let mut open = Vec::new();
-        for _ in 0..3 {
-            let mut http = Http::connect(rpc).await;
-            let refused = format!("refused after {} pairs", open.len());
-            http.post(&call_of(100)).await.ok_or(&refused)?;
-            open.push((
-                http,
-                Socket::connect(rpc, "/ws").await.map_err(|status| format!("{refused}: {status}"))?,
-            ));
+        for count in 0..6 {
+            let socket = Socket::connect(rpc, "/ws").await;
+            open.push(socket.map_err(|status| format!("refused after {count}: {status}"))?);
         }
         Ok(open)
     })
     .await;
-    assert!(Http::connect(rpc).await.post(&call_of(100)).await.is_none(), "a seventh is closed");
-    assert!(Socket::connect(rpc, "/ws").await.is_err(), "a seventh is closed");
-    for (http, socket) in &mut open {
-        assert_eq!(in_short(&http.post(&call_of(100)).await.unwrap().body), "1 ok", "the others go on");
+    let seventh = Http::connect(rpc).await.post(&call_of(100)).await.unwrap();
+    assert_eq!((seventh.status, in_short(&seventh.body).as_str()), (429, "null -32040 RATE_LIMITED"));
+    assert_eq!(Socket::connect(rpc, "/ws").await.err(), Some(429));
+    for socket in &mut open {
         assert!(socket.send(&call_of(100)).await);
         assert_eq!(in_short(&socket.text().await), "1 ok", "the others go on");
     }
     open.pop();
     until("there is room again", async || {
-        Ok(Http::connect(rpc).await.post(&call_of(100)).await.ok_or("the connection was closed")?)
+        let reply = Http::connect(rpc).await.post(&call_of(100)).await;
+        Ok(reply.filter(|reply| reply.status == 200).ok_or("the connection was refused")?)
     })
     .await;
 }

@@ -1,10 +1,12 @@
 //! What comes before JSON-RPC: hosts, paths, body limits, health.
 
+use super::at_limit::{self, Action, Listener};
 use super::cors;
 use super::headers;
 use super::hosts;
 use super::outflow::Outflow;
 use super::probes::Probe;
+use super::room::Place;
 use super::trace_context;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
@@ -13,9 +15,8 @@ use crate::server::access::tokens::Session;
 use crate::server::jsonrpc::answer::Answer;
 use crate::server::jsonrpc::dispatch::Caller;
 use crate::server::jsonrpc::fault::Fault;
-use crate::server::limits::busy;
 use crate::server::limits::proxies::Proxies;
-use crate::server::limits::shares::Share;
+use crate::server::limits::shares::{self, Share};
 use crate::server::limits::source::Source;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
@@ -57,7 +58,7 @@ pub(crate) struct Front {
     pub(crate) openrpc: Bytes,
     pub(crate) stop: StopHandle,
     /// One of the connections that there may be; a WebSocket holds it to its end.
-    pub(crate) _room: Share,
+    pub(crate) place: Arc<Place>,
     /// The server waits for it when it stops.
     pub(crate) _open: TaskTrackerToken,
 }
@@ -73,6 +74,16 @@ pub(crate) struct Requester {
 impl Front {
     /// Answers one request.
     pub(crate) async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
+        let place = Arc::clone(&self.place);
+        place.set_busy();
+        let answer = self.check_and_serve(request).await?;
+        if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+            place.set_idle();
+        }
+        Ok(answer)
+    }
+
+    async fn check_and_serve(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
         let hosts = &self.caller.service.config.hosts;
         let reader = match hosts::check(request.headers(), request.uri(), hosts) {
             Ok(reader) => reader,
@@ -95,6 +106,11 @@ impl Front {
     async fn serve(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
         let target = without_extra_slashes(request.uri().path());
         let path = target.trim_end_matches('/');
+        if let Some(full) = self.place.refusal()
+            && Probe::at(path).is_none()
+        {
+            return self.too_many_connections(full, request).await;
+        }
         if let Some(asset) = explorer::asset(target) {
             return match *request.method() {
                 Method::GET | Method::HEAD => page(asset, request.headers()),
@@ -114,12 +130,12 @@ impl Front {
         match (request.method(), path) {
             (&Method::POST, "") => match self.requester(request.headers(), session) {
                 Ok(requester) => self.call(&requester, request).await,
-                Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
+                Err(full) => self.too_many_connections(full, request).await,
             },
             (&Method::GET, "" | "/ws") if ws::is_upgrade_request(&request) => {
                 match self.requester(request.headers(), session) {
                     Ok(requester) => websocket::upgrade(self, requester, request),
-                    Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
+                    Err(full) => self.too_many_connections(full, request).await,
                 }
             }
             (&Method::GET | &Method::HEAD, "/openrpc.json") => written(StatusCode::OK, self.openrpc.clone()),
@@ -132,9 +148,23 @@ impl Front {
         }
     }
 
-    fn requester(&self, headers: &HeaderMap, session: Session) -> Result<Requester, RpcError> {
+    async fn too_many_connections(
+        &self,
+        full: shares::Full,
+        request: Request<Incoming>,
+    ) -> Result<HttpAnswer, BoxError> {
+        let client = self.proxies.client(self.peer, request.headers());
+        Listener::Rpc.record(Action::Refused, client.unwrap_or(self.caller.source));
+        let why = match full {
+            shares::Full::All(_) => "the node has reached rpc.max_connections",
+            shares::Full::One(_) => "this address has used its share of rpc.max_connections",
+        };
+        at_limit::refusal(&format!("too many connections: {why}"), request.into_body()).await
+    }
+
+    fn requester(&self, headers: &HeaderMap, session: Session) -> Result<Requester, shares::Full> {
         let client = self.proxies.client(self.peer, headers);
-        let connection = client.map(|client| self.proxies.occupy(client)).transpose().map_err(busy)?;
+        let connection = client.map(|client| self.proxies.occupy(client)).transpose()?;
         Ok(Requester { source: client.unwrap_or(self.caller.source), session, _connection: connection })
     }
 
@@ -277,7 +307,7 @@ pub(crate) fn respond(status: StatusCode, body: &impl Serialize) -> Result<HttpA
 }
 
 /// An answer that takes its share of memory until it has left.
-fn answered(status: StatusCode, answer: Answer) -> Result<HttpAnswer, BoxError> {
+pub(super) fn answered(status: StatusCode, answer: Answer) -> Result<HttpAnswer, BoxError> {
     written(status, Bytes::from_owner(answer))
 }
 

@@ -1,14 +1,16 @@
 //! The listening socket and its connections.
 
+use super::at_limit::Listener;
 use super::http::Front;
+use super::one_shot::OneShots;
 use super::outflow::Patient;
+use super::room::{Place, Room};
 use super::tls::TlsIdentity;
 use crate::server::access::tokens::{Session, Tokens};
 use crate::server::handlers::Service;
 use crate::server::jsonrpc::dispatch::Caller;
 use crate::server::limits::Limits;
 use crate::server::limits::proxies::Proxies;
-use crate::server::limits::shares::{Share, Shares};
 use crate::server::limits::source::Source;
 use crate::server::{Backend, RpcConfig, RpcStartError, subscriptions};
 use hyper::body::Bytes;
@@ -22,7 +24,7 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
@@ -33,7 +35,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most bytes of a request that are taken in before they are looked at; its head must fit.
 const READ_BUFFER: usize = 64 * 1024;
-/// How long requests under way may take to end after [`RpcServer::stop`].
+/// How long requests under way may take to end after [`RpcServer::stop`], and an evicted connection to close.
 const STOP_GRACE: Duration = Duration::from_secs(2);
 /// How long to wait after the system refused a connection (out of file descriptors, say).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -145,8 +147,6 @@ struct Acceptor {
     proxies: Arc<Proxies>,
     tokens: Tokens,
     openrpc: Bytes,
-    /// Connections that there may be; each holds one to its end.
-    room: Arc<Shares>,
     /// All that are open.
     open: TaskTracker,
     /// Connections so far: the number of the next one.
@@ -164,7 +164,6 @@ impl Acceptor {
         stop: StopHandle,
     ) -> Result<Acceptor, RpcStartError> {
         let limits = Arc::new(Limits::new(&config));
-        let room = Shares::new(config.max_connections as usize);
         let proxies = Arc::new(Proxies::new(trusted_proxies, config.max_connections as usize));
         let service = Arc::new(Service::new(config, backend));
         let subscriptions = subscriptions::table(&service)?;
@@ -177,7 +176,6 @@ impl Acceptor {
             limits,
             proxies,
             openrpc,
-            room,
             open,
             taken,
             stop,
@@ -189,11 +187,25 @@ impl Acceptor {
         let stopped = self.stop.clone().shutdown();
         tokio::pin!(stopped);
         let mut connections = JoinSet::new();
+        let mut room = Room::new(self.service.config.max_connections as usize);
+        let mut overflow = OneShots::new(Listener::Rpc);
         loop {
             tokio::select! {
                 () = &mut stopped => break,
                 accepted = listener.accept() => match accepted {
-                    Ok((socket, remote)) => self.serve(&mut connections, socket, remote.ip()),
+                    Ok((socket, remote)) => {
+                        let source = self.proxies.connection_source(remote.ip());
+                        let place = room.admit(source, Instant::now());
+                        if place.was_full {
+                            // Lets an evicted connection release its descriptor before more are accepted.
+                            tokio::task::yield_now().await;
+                        }
+                        if place.refusal().is_some() {
+                            overflow.spawn(source, self.serve(socket, remote.ip(), place)).await;
+                        } else {
+                            connections.spawn(self.serve(socket, remote.ip(), place));
+                        }
+                    }
                     Err(error) => {
                         tracing::warn!(%error, "a connection could not be accepted");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -209,30 +221,32 @@ impl Acceptor {
         }
     }
 
-    /// Serves one connection, or closes it if there are too many.
-    fn serve(&self, connections: &mut JoinSet<()>, socket: TcpStream, address: IpAddr) {
-        let Ok(room) = self.room.take(self.proxies.connection_source(address), 1) else {
-            tracing::debug!(%address, "an RPC connection above the limit was closed");
-            return;
-        };
+    /// Returns the task that serves one connection.
+    fn serve(
+        &self,
+        socket: TcpStream,
+        address: IpAddr,
+        place: Arc<Place>,
+    ) -> impl Future<Output = ()> + Send + use<> {
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%error, "TCP_NODELAY could not be set");
         }
         let config = &self.service.config;
-        let socket = Patient::new(socket, config.following.cut, config.max_subscriptions as usize);
-        let front = Arc::new(self.front(address, &socket, room));
+        let socket =
+            Patient::new(socket, Arc::clone(&place), config.following.cut, config.max_subscriptions as usize);
+        let front = Arc::new(self.front(address, &socket, place));
         let tls = self.tls.clone();
-        connections.spawn(async move {
+        async move {
             let Some(tls) = tls else { return serve_http(socket, front).await };
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.0.accept(socket)).await {
                 Ok(Ok(stream)) => serve_http(stream, front).await,
                 Ok(Err(error)) => tracing::debug!(%address, %error, "a TLS handshake failed"),
                 Err(_) => tracing::debug!(%address, "a TLS handshake timed out"),
             }
-        });
+        }
     }
 
-    fn front(&self, peer: IpAddr, socket: &Patient, room: Share) -> Front {
+    fn front(&self, peer: IpAddr, socket: &Patient, place: Arc<Place>) -> Front {
         let caller = Caller {
             service: Arc::clone(&self.service),
             subscriptions: self.subscriptions.clone(),
@@ -249,17 +263,20 @@ impl Acceptor {
             outflow: socket.outflow(),
             openrpc: self.openrpc.clone(),
             stop: self.stop.clone(),
-            _room: room,
+            place,
             _open: self.open.token(),
         }
     }
 }
 
-/// Serves a connection until it ends or the server stops.
+/// Serves a connection until it ends, it is evicted or the server stops. Without a place, it gets one response.
 async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, front: Arc<Front>) {
     let (address, stopped) = (front.peer, front.stop.clone().shutdown());
+    let place = Arc::clone(&front.place);
+    place.set_idle();
     let answer = service_fn(move |request| Arc::clone(&front).answer(request));
     let connection = http1::Builder::new()
+        .keep_alive(place.refusal().is_none())
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT)
         .max_buf_size(READ_BUFFER)
@@ -267,7 +284,13 @@ async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static
         .with_upgrades();
     tokio::pin!(connection, stopped);
     let ended = tokio::select! {
+        // A request that arrives together with the eviction is read first, so that it gets a refusal.
+        biased;
         ended = &mut connection => ended,
+        () = place.evicted() => {
+            connection.as_mut().graceful_shutdown();
+            tokio::time::timeout(STOP_GRACE, connection).await.unwrap_or(Ok(()))
+        }
         () = &mut stopped => {
             connection.as_mut().graceful_shutdown();
             connection.await

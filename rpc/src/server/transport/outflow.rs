@@ -1,5 +1,6 @@
 //! A connection's way out: whether its reader makes progress, and an end to readers that make none.
 
+use super::room::Place;
 use crate::server::limits::shares::Shares;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -111,6 +112,7 @@ fn limit_unsent(socket: &TcpStream) {
 pub(crate) struct Patient {
     socket: TcpStream,
     outflow: Arc<Outflow>,
+    place: Arc<Place>,
     patience: Duration,
     overdue: Option<Pin<Box<Sleep>>>,
     /// Its peer has taken nothing for too long.
@@ -121,11 +123,24 @@ pub(crate) struct Patient {
 
 impl Patient {
     /// A connection that may have so many subscriptions.
-    pub(crate) fn new(socket: TcpStream, patience: Duration, subscriptions: usize) -> Patient {
+    pub(crate) fn new(
+        socket: TcpStream,
+        place: Arc<Place>,
+        patience: Duration,
+        subscriptions: usize,
+    ) -> Patient {
         #[cfg(target_os = "linux")]
         limit_unsent(&socket);
         let outflow = Outflow::new(subscriptions);
-        Patient { socket, outflow: Arc::new(outflow), patience, overdue: None, is_cut: false, reader: None }
+        Patient {
+            socket,
+            outflow: Arc::new(outflow),
+            place,
+            patience,
+            overdue: None,
+            is_cut: false,
+            reader: None,
+        }
     }
 
     pub(crate) fn outflow(&self) -> Arc<Outflow> {
@@ -137,12 +152,14 @@ impl Patient {
         if let Poll::Ready(written) = written {
             if self.overdue.take().is_some() {
                 self.outflow.progress().at = Instant::now();
+                self.place.set_blocked(false);
             }
             if let Ok(bytes) = written {
                 self.outflow.count(bytes);
             }
             return Poll::Ready(written);
         }
+        self.place.set_blocked(true);
         let patience = self.patience;
         let overdue = self.overdue.get_or_insert_with(|| Box::pin(sleep(patience)));
         loop {
@@ -173,6 +190,9 @@ impl AsyncRead for Patient {
             return Poll::Ready(Err(takes_nothing()));
         }
         let read = Pin::new(&mut self.socket).poll_read(cx, buffer);
+        if read.is_ready() {
+            self.place.set_busy();
+        }
         self.reader = read.is_pending().then(|| cx.waker().clone());
         read
     }
