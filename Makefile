@@ -226,6 +226,10 @@ bench-count: build ## Instructions, allocations, bytes and messages per transact
 	$(CARGO) build --locked --workspace --example put_cost
 	"$(CARGO_TARGET_DIR)/debug/examples/put_cost"
 
+FACTORS ?= 3 10
+bench-overload: build ## Goodput, refusals and memory of ENGINES at FACTORS times their peak
+	python3 bench/overload.py "$(WITAN)" --engines $(ENGINES) --factors $(FACTORS)
+
 bench-scale: build ## Costs of 4 to 64 validators, and of shards on separate nodes
 	python3 bench/scale.py "$(WITAN)"
 

@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is overloaded: {{ $labels.queue }} wait {{ $value | humanizeDuration }}"
           description: Reduce the load, or give the node more CPU.
+      - alert: WitanOldBacklog
+        expr: witan_problem{reason="OLD_BACKLOG"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Transactions that {{ $labels.instance }} has accepted wait too long"
+          description: Run witan explain against the node and the validators.
       - alert: WitanDiskAlmostFull
         expr: >-
           witan_disk_free_bytes < 20 * witan_disk_min_free_bytes

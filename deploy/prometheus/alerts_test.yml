@@ -133,6 +133,14 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanOverloaded"}', value: 1}]}
+  - name: WitanOldBacklog
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_problem{reason="OLD_BACKLOG"}', values: 0x15 1x45}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanOldBacklog"}', value: 1}]}
   - name: WitanDiskAlmostFull
     interval: 30s
     input_series:

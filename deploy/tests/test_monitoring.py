@@ -22,6 +22,7 @@ ALERTS = set(re.findall(r"alert: (\w+)", RULES))
 UNSTAGED = {
     "WitanNoTargets",
     "WitanOverloaded",
+    "WitanOldBacklog",
     "WitanCertificateExpiring",
     "WitanCertificateInvalid",
     "WitanReloadFailed",

@@ -20,7 +20,7 @@ const LOAD_BUDGET: usize = MAX_LOADED_BYTES / 2;
 /// The weight of a full block.
 const BLOCK_WEIGHT: usize = MAX_RECEIPT_BYTES;
 /// The weight of a transaction's byte, at the default block size.
-const BYTE_WEIGHT: usize = 2;
+pub(crate) const BYTE_WEIGHT: usize = 2;
 /// The largest weight in each cost class but the last.
 const CLASS_WEIGHTS: [usize; 4] =
     [BLOCK_WEIGHT / 1_024, BLOCK_WEIGHT / 256, BLOCK_WEIGHT / 64, BLOCK_WEIGHT / 16];

@@ -1,5 +1,6 @@
 //! The mempool: a bounded set of transactions that wait for a block, and share blocks fairly when they do not all fit.
 
+mod load;
 mod retry;
 mod rotation;
 mod selection;
@@ -7,6 +8,7 @@ mod shares;
 #[cfg(test)]
 mod tests;
 
+pub use load::{Load, Loads};
 pub use selection::Wanted;
 pub use shares::Origin;
 
@@ -111,6 +113,8 @@ pub struct Mempool {
     /// When each expires, with the number of its arrival.
     by_expiry: BTreeSet<(u64, u64)>,
     shares: Shares,
+    /// The load of those that are not parked.
+    loads: Loads,
     /// The block time up to which backoffs have ended; Unix milliseconds.
     block_time_ms: u64,
     /// The obstacle of each parked transaction, by arrival number.
@@ -133,6 +137,7 @@ impl Mempool {
             arrivals: Lookup::default(),
             by_expiry: BTreeSet::new(),
             shares: Shares::default(),
+            loads: Loads::default(),
             block_time_ms: 0,
             parked: BTreeMap::new(),
             parked_by_obstacle: BTreeMap::new(),
@@ -187,6 +192,7 @@ impl Mempool {
         let (arrival, signer) = (self.next_arrival, known.transaction.signer);
         self.next_arrival += 1;
         self.bytes += known.size();
+        self.loads.add(origin, cost.into());
         let backoff = self.shares.add(signer, origin, cost).backoff_until_ms;
         self.by_expiry.insert((known.transaction.expires_at_ms, arrival));
         self.arrivals.insert(known.id(), arrival);
@@ -202,8 +208,22 @@ impl Mempool {
     fn reprice(&mut self, arrival: u64, cost: Cost) {
         if let Some(waiting) = self.by_arrival.get_mut(&arrival).filter(|waiting| waiting.cost != cost) {
             self.shares.reprice(waiting.known.transaction.signer, waiting.origin, waiting.cost, cost);
+            if !self.parked.contains_key(&arrival) {
+                self.loads.remove(waiting.origin, waiting.cost.into());
+                self.loads.add(waiting.origin, cost.into());
+            }
             waiting.cost = cost;
         }
+    }
+
+    /// The load of the transactions that are not parked.
+    pub fn loads(&self) -> &Loads {
+        &self.loads
+    }
+
+    /// The configured bounds.
+    pub fn limits(&self) -> Limits {
+        self.limits
     }
 
     /// How many transactions of a signer wait.
@@ -261,6 +281,7 @@ impl Mempool {
         self.batched -= usize::from(is_batched);
         let signed = &known.transaction;
         self.bytes -= known.size();
+        self.loads.remove(origin, cost.into());
         self.by_expiry.remove(&(signed.expires_at_ms, arrival));
         self.shares.remove(&signed.signer, origin, cost);
         true
@@ -321,15 +342,19 @@ impl Mempool {
             self.parked_by_expiry.insert((waiting.known.transaction.expires_at_ms, arrival));
             self.parked_by_obstacle.entry(until.clone()).or_default().insert(turn);
             self.parked.insert(arrival, until);
+            self.loads.remove(waiting.origin, waiting.cost.into());
         }
     }
 
     /// Unparks the transaction with this arrival number, if it is parked.
     fn set_free(&mut self, arrival: u64) {
         let Some(obstacle) = self.parked.remove(&arrival) else { return };
-        let Some(Waiting { known, deferred_at, .. }) = self.by_arrival.get(&arrival).map(Box::as_ref) else {
+        let Some(Waiting { known, deferred_at, origin, cost, .. }) =
+            self.by_arrival.get(&arrival).map(Box::as_ref)
+        else {
             return;
         };
+        self.loads.add(*origin, (*cost).into());
         self.parked_by_expiry.remove(&(known.transaction.expires_at_ms, arrival));
         if let Some(turns) = self.parked_by_obstacle.get_mut(&obstacle) {
             turns.remove(&(deferred_at.unwrap_or_default(), known.id()));

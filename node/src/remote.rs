@@ -9,11 +9,14 @@ pub(crate) mod message;
 pub(crate) mod outbox;
 mod queries;
 mod responses;
+mod retries;
 
 pub(crate) use queries::{IncomingQuery, PendingQueries};
 pub(crate) use responses::Forwarded;
 
 use crate::os::clock::Clock;
+use crate::runtime::admission::SharedWindow;
+use crate::runtime::shared::Shared;
 use crate::topology::Topology;
 use crate::wire;
 use futures::StreamExt as _;
@@ -28,13 +31,14 @@ use tokio::sync::Semaphore;
 use tokio::sync::mpsc::Receiver;
 use witan_ledger::Directory;
 use witan_ledger::{
-    Limits, PortableReceipt, PortableStateProof, Refusal, SentDecision, SlotMarker, SlotState,
+    Limits, Origin, PortableReceipt, PortableStateProof, Refusal, SentDecision, SlotMarker, SlotState,
 };
 use witan_light::{LightError, Verifier};
 use witan_p2p::{Misbehaviour, Network};
 use witan_replica::{Admission, Eligibility};
 use witan_rpc::{NotReady, RpcError};
 use witan_types::action::MOVES_PROTOCOL;
+use witan_types::genesis::Parameters;
 use witan_types::{
     BlockId, Epoch, FaultModel, Genesis, GroupId, Header, Height, IdentifiedTransaction, Key, NodeId, TxId,
     Wire as _,
@@ -42,8 +46,6 @@ use witan_types::{
 
 /// The timeout before trying the next member.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The interval between outbox retry scans.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time for which a read is retried while members are behind the latest sealed height known here.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The same while a member waits for its quorum. It outlasts that wait.
@@ -63,6 +65,8 @@ pub(crate) struct RemoteGroups {
     network: Network,
     clock: Clock,
     started: Instant,
+    window: SharedWindow,
+    parameters: Parameters,
     next_member: AtomicUsize,
     queries: Arc<PendingQueries>,
     /// Limits concurrent requests to each member.
@@ -143,7 +147,7 @@ impl RemoteGroups {
         limits: Limits,
         network: Network,
         queries: Arc<PendingQueries>,
-        clock: Clock,
+        shared: &Shared,
     ) -> Result<RemoteGroups, LightError> {
         let directory = topology.directory.get();
         let parameters = &genesis.parameters;
@@ -153,8 +157,10 @@ impl RemoteGroups {
             verifier: Mutex::new((Arc::clone(&directory), Arc::new(Verifier::of_directory(&directory)?))),
             topology,
             network,
-            started: Instant::now(),
-            clock,
+            started: shared.started(),
+            clock: shared.clock.clone(),
+            window: shared.window.clone(),
+            parameters: parameters.clone(),
             next_member: AtomicUsize::new(0),
             queries,
             kept: Mutex::new(Outbox::new(limits)),
@@ -293,20 +299,26 @@ impl RemoteGroups {
 
     /// Stores transactions in the outbox and forwards them to members in turn. They stay there for retries unless they
     /// are reported as refused. Those that expire too far in the future are rejected without being stored.
-    pub(crate) async fn submit(&self, group: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Forwarded> {
+    pub(crate) async fn submit(
+        &self,
+        origin: Origin,
+        group: GroupId,
+        list: Vec<IdentifiedTransaction>,
+    ) -> Vec<Forwarded> {
         let (now, latest) = (self.started.elapsed(), self.clock.wall_ms().saturating_add(self.longest_ms));
         let unsent = |admission| Forwarded { admission, may_commit: false };
         let keep = |pooled: &IdentifiedTransaction| {
             if pooled.transaction.expires_at_ms > latest {
                 return unsent(Admission::ExpiryTooFar(latest));
             }
-            match lock(&self.kept).keep(now, group, pooled.clone()) {
+            match lock(&self.kept).keep(now, origin, group, pooled.clone()) {
                 Ok(_) => Forwarded::PENDING,
                 Err(Refusal::SignerFull) => unsent(Admission::SignerFull),
                 Err(Refusal::Full | Refusal::Duplicate) => unsent(Admission::MempoolFull),
             }
         };
         let mut results: Vec<Forwarded> = list.iter().map(keep).collect();
+        self.report_backlog(self.started.elapsed(), group);
         let mut kept: Vec<_> =
             list.iter().zip(&mut results).filter(|(_, result)| result.may_commit).collect();
         while !kept.is_empty() {
@@ -376,28 +388,13 @@ impl RemoteGroups {
             .collect()
     }
 
-    /// Resubmits unfinished outbox transactions for the node's lifetime.
-    pub(crate) async fn run_retries(&self) {
-        loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            let due = {
-                let mut kept = lock(&self.kept);
-                kept.expire(self.clock.wall_ms());
-                kept.due(self.started.elapsed())
-            };
-            let offers = due.into_iter().filter_map(|(group, list)| {
-                let node = self.in_turn(group).into_iter().next()?;
-                Some(async move { self.offer(node, group, &list).await })
-            });
-            futures::future::join_all(offers).await;
-        }
-    }
-
     /// Submits the transactions whose slots have moved from hosted groups to remote ones, for the node's lifetime.
     pub(crate) async fn run_forwarding(&self, misrouted: Receiver<(GroupId, Vec<IdentifiedTransaction>)>) {
         let lists = futures::stream::unfold(misrouted, async |mut it| Some((it.recv().await?, it)));
         lists
-            .for_each_concurrent(MAX_IN_FLIGHT, async |(group, list)| drop(self.submit(group, list).await))
+            .for_each_concurrent(MAX_IN_FLIGHT, async |(group, list)| {
+                drop(self.submit(Origin::Local, group, list).await)
+            })
             .await;
     }
 
@@ -439,7 +436,7 @@ impl RemoteGroups {
                     }
                 }
                 TxStatus::Ended(proved) if self.proves(node, group, &id, &proved) => {
-                    lock(&self.kept).end(&id);
+                    lock(&self.kept).on_proved(&id);
                     return RemoteStatus::Ended(proved);
                 }
                 TxStatus::Ended(proved) => is_unprovable |= self.is_in_doubt(&proved.header.header),

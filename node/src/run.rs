@@ -485,14 +485,7 @@ impl Starting<'_> {
     ) -> Result<NodeBackend, NodeError> {
         let (topology, limits) = (self.topology.clone(), mempool_limits(self.config));
         let (network, queries) = (peer_verifier.network.clone(), Arc::clone(&peer_verifier.queries));
-        let elsewhere = RemoteGroups::new(
-            self.genesis,
-            topology.clone(),
-            limits,
-            network,
-            queries,
-            shared.clock.clone(),
-        )?;
+        let elsewhere = RemoteGroups::new(self.genesis, topology.clone(), limits, network, queries, shared)?;
         let ledgers = crate::api::backend::Ledgers {
             node: self.keys.node_id(),
             keys: self.validator_keys.iter().map(SecretKey::public).collect(),

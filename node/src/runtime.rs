@@ -2,6 +2,7 @@
 //!
 //! Other threads send it a [`Command`], and read the state that it publishes in [`shared::Shared`]. It never blocks on them.
 
+pub(crate) mod admission;
 pub(crate) mod adopt;
 pub(crate) mod checkpoints;
 mod command;

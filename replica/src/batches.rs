@@ -136,11 +136,16 @@ impl Batches {
         self.flush_if_due(cx, step, pool);
     }
 
-    /// Flushes the buffer if it is full or the batching delay is over, and otherwise sets a timer.
+    /// Flushes the buffer if it is full, its transactions are alone or the batching delay is over, and otherwise sets a timer.
     pub(crate) fn flush_if_due<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
         let is_busy = self.newest.is_some_and(|newest| self.store.is_uncertified(&newest));
+        let is_alone = self.buffer.is_alone(pool.mempool(), cx.stretch)
+            && !cx.mutant.is(PlantedFault::LoneTransactionWaits);
         match self.buffer.delay(step.now, cx.stretch, makes_batches(cx), is_busy) {
             Some(Duration::ZERO) => self.flush(cx, step, pool),
+            Some(_) if is_alone || cx.mutant.is(PlantedFault::ForwardsEachSubmission) => {
+                self.flush(cx, step, pool)
+            }
             Some(delay) => step.effects.timers.push((Timer::Gather, delay)),
             None => {}
         }
@@ -323,12 +328,14 @@ impl Batches {
 
     /// Makes the transactions of overdue batches eligible inline. Resends this node's own overdue batches to
     /// the members that have not acknowledged them, or rebroadcasts the certificate if there is one.
-    pub(crate) fn on_heartbeat<S>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+    pub(crate) fn on_heartbeat<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
         let (before, me) = (Tick(step.now.tick.0.saturating_sub(OVERDUE)), cx.members.own_index());
-        for tx in self.store.overdue(before).flat_map(BatchEntry::release) {
+        for tx in self.store.overdue(before, me).flat_map(BatchEntry::release) {
             pool.set_batched(&tx.id(), false);
         }
-        for entry in self.store.overdue(before).filter(|entry| entry.author() == me).take(MAX_BATCHES_ASKED) {
+        for entry in
+            self.store.overdue(before, me).filter(|entry| entry.author() == me).take(MAX_BATCHES_ASKED)
+        {
             entry.sent(step.now.tick, OVERDUE);
             if let Some(held) = entry.certificate() {
                 step.send(Recipient::Validators, Class::Consensus, &Message::BatchReady(held));
@@ -342,6 +349,7 @@ impl Batches {
                 }
             }
         }
+        self.store.on_heartbeat(cx.ledger.parameters());
         self.send_bypassed(cx, step, pool);
     }
 

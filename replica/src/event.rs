@@ -79,6 +79,8 @@ pub enum Timer {
     Pause,
     /// Sends the seal shares that a member of a crash-fault group has delayed.
     Shares,
+    /// Checks for pending work that the leader of a BFT group may never have received.
+    Remind,
 }
 
 /// An input to a replica.

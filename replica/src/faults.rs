@@ -66,6 +66,14 @@ pub enum PlantedFault {
     EnvelopesWaitForTimer,
     /// A client that waits for a seal does not end the delay of its shares.
     ClientsWaitForTimer,
+    /// A lone transaction waits for the batching delay.
+    LoneTransactionWaits,
+    /// Every submission is forwarded in a message of its own.
+    ForwardsEachSubmission,
+    /// A stall counts as slow draining, so the admission window stays shut after a view change.
+    StallsShutWindow,
+    /// A full admission window makes no exception for light clients.
+    WindowStarvesLightClients,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

@@ -38,6 +38,7 @@ use crate::peers::COLLECTION_PROTOCOL;
 use crate::replica::Group;
 use crate::stretch::Stretch;
 use crate::verify::{Arrival, MessageVerifier, VerifiedMessage};
+use crate::window::Presence;
 use failure_reports::FailureReports;
 use look_ahead::LookAhead;
 use reads::Reads;
@@ -359,6 +360,16 @@ impl<R> Host<R> {
     /// Whether a transaction waits in a replica or for a slot move.
     pub fn is_pending(&self, id: &TxId) -> bool {
         self.rerouting.contains(id) || self.groups().any(|(_, group)| group.is_pending(id))
+    }
+
+    /// The state of a transaction that a client submits to group `id`, for the [admission window](crate::window).
+    pub fn presence(&self, now: Now, id: GroupId, tx: &IdentifiedTransaction) -> Presence {
+        match self.group(id).and_then(|group| group.presence(tx)) {
+            _ if self.rerouting.contains(&tx.id()) => Presence::Known,
+            Some(presence) => presence,
+            None if tx.transaction.expires_at_ms < now.wall_ms => Presence::Known,
+            None => Presence::New { pending_of_signer: 0 },
+        }
     }
 
     /// Offers the kept transactions to their owners, if `may_admit` says that an earlier answer may have changed.

@@ -88,6 +88,7 @@ mod stretch;
 mod sync;
 mod triage;
 pub mod verify;
+pub mod window;
 
 pub use batches::MIN_BATCH_BYTES;
 pub use batches::decode_stored_batch;

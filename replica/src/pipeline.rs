@@ -7,6 +7,7 @@
 mod contact;
 mod epochs;
 mod facts;
+mod intake;
 mod lazy;
 mod remote;
 mod scheduling;
@@ -15,7 +16,7 @@ mod sync;
 use crate::batches::{BatchFetcher, Batches};
 use crate::commit::{Collection, Lazy, Sealing, WriteQueue};
 use crate::context::{Context, Step};
-use crate::event::{Admission, LowSpace, Now, Source, Ticket, Timer, WriteSeq};
+use crate::event::{LowSpace, Now, Source, Timer, WriteSeq};
 use crate::faults::PlantedFault;
 use crate::message::{MAX_BLOCKS, Message};
 use crate::peers::HEARTBEAT;
@@ -27,10 +28,9 @@ use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks}
 use crate::verify::{Arrival, Content};
 use std::sync::Arc;
 use witan_consensus::engine::{Draft, Tick, Turn, Verdict};
-use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Origin, Store};
+use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Store};
 use witan_types::{
-    Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedHeader,
-    ValidatorIndex,
+    Block, BlockId, Envelope, Epoch, Height, NodeId, Outcome, SealShare, SealedHeader, ValidatorIndex,
 };
 
 /// Backpressure: with this many decided blocks waiting for the disk, the node suspends consensus. Otherwise
@@ -237,25 +237,8 @@ impl<S: Store> Pipeline<S> {
     }
 }
 
-/// Inputs from clients, peers and timers.
+/// Inputs from peers and timers.
 impl<S: Store> Pipeline<S> {
-    pub(crate) fn on_submit(
-        &mut self,
-        step: &mut Step,
-        ticket: Ticket,
-        list: Vec<(Origin, IdentifiedTransaction)>,
-    ) {
-        if self.abandoned().is_some() {
-            // Clients retry after this answer. Any other would rest on discarded blocks.
-            return step.effects.admissions.push((ticket, vec![Admission::MempoolFull; list.len()]));
-        }
-        if let Some((Origin::Peer(node), _)) = list.first() {
-            self.on_awaited(step, Some(*node));
-        }
-        let added = self.pool.on_submit(&self.cx, step, ticket, list);
-        self.batches.disseminate(&self.cx, step, &mut self.pool, added);
-    }
-
     pub(crate) fn on_envelope(&mut self, envelope: Arc<Envelope>) {
         let group = self.cx.members.instance().group;
         let is_dropped = self.cx.directory.is_dropped(&envelope.seal.outcome);
@@ -423,6 +406,7 @@ impl<S: Store> Pipeline<S> {
             | Timer::Reads
             | Timer::LookAhead
             | Timer::Pause
+            | Timer::Remind
             | Timer::Shares => {}
         }
     }
@@ -571,7 +555,7 @@ impl<S: Store> Pipeline<S> {
 
     fn on_executed(&mut self, step: &mut Step, executed: Executed) -> Outcome {
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
-        let changes = self.pool.on_executed(&self.cx, step.now, &executed);
+        let changes = self.pool.on_executed(&self.cx, step, &executed);
         self.inbox.on_executed(&self.cx.ledger);
         self.epoch.logged.refresh(&self.cx);
         self.proposer.on_executed(step.now, header, &changes);

@@ -11,12 +11,15 @@ pub(crate) use contenders::{Contender, Contenders, Stage};
 use crate::context::{Context, Step};
 use crate::event::{Admission, LowSpace, Now, Recipient, Schedule, Source, Ticket};
 use crate::faults::PlantedFault;
+use crate::window::Backlog;
 use forward::Forwarder;
 use metering::{Allowance, Metering, meter};
 use parking::UnlockedKeys;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use witan_ledger::absence::Subject;
 use witan_ledger::cost::EntrySizes;
+use witan_ledger::mempool::Load;
 use witan_ledger::{Executed, FailureReason, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
 use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::{
@@ -35,6 +38,9 @@ pub(crate) struct Pool {
     /// The newest protocol version that the root group's members support.
     upgradable: u32,
     low_space: LowSpace,
+    /// The running totals of [`Backlog`].
+    drained: Load,
+    executed: Load,
 }
 
 /// The result of offering a transaction to the mempool.
@@ -76,6 +82,8 @@ impl Pool {
             contenders,
             upgradable: FIRST_PROTOCOL,
             low_space: LowSpace::default(),
+            drained: Load::default(),
+            executed: Load::default(),
         }
     }
 
@@ -131,6 +139,19 @@ impl Pool {
 
     pub(crate) fn mempool(&self) -> &Mempool {
         &self.mempool
+    }
+
+    pub(crate) fn backlog<S: Store>(&self, cx: &Context<S>) -> Backlog {
+        let mut backlog =
+            Backlog::new(cx.ledger.parameters(), self.mempool.limits(), cx.members.nodes().len());
+        (backlog.drained, backlog.executed, backlog.mutant) = (self.drained, self.executed, cx.mutant);
+        backlog.pending = self.mempool.loads().clone();
+        backlog.is_cut_off = self.forwarder.is_cut_off(cx.ledger.parameters());
+        backlog
+    }
+
+    pub(crate) fn backlog_age(&self) -> Duration {
+        self.forwarder.backlog_age()
     }
 
     /// The mempool and the size cache, for selecting a block's transactions.
@@ -306,26 +327,28 @@ impl Pool {
         self.forwarder.reset_backoff();
     }
 
-    pub(crate) fn on_heartbeat<S>(&mut self, cx: &Context<S>, step: &mut Step) {
-        self.forwarder.retransmit(cx, step, &self.mempool);
+    pub(crate) fn on_heartbeat<S: Store>(&mut self, cx: &Context<S>, step: &mut Step) {
+        self.forwarder.on_heartbeat(cx, step, &self.mempool);
     }
 
     /// Removes the block's executed and expired transactions, and parks its deferred ones.
     pub(crate) fn on_executed<S: Store>(
         &mut self,
         cx: &Context<S>,
-        now: Now,
+        step: &mut Step,
         executed: &Executed,
     ) -> PoolChanges {
         let commit = &executed.commit;
         self.sizes.observe(&commit.changes);
         let expensive_before = self.mempool.expensive_bytes();
-        commit
-            .receipts
-            .iter()
-            .map(|receipt| &receipt.id)
-            .chain(&executed.started)
-            .for_each(|id| self.remove(id));
+        let pending_before = self.mempool.loads().clients();
+        for id in commit.receipts.iter().map(|receipt| &receipt.id).chain(&executed.started) {
+            self.forwarder.on_executed(id, &self.mempool);
+            self.mempool.remove(id);
+            self.metering.forget(id);
+        }
+        self.drained = self.drained + (pending_before - self.mempool.loads().clients());
+        self.executed = commit.block.payload.transactions().fold(self.executed, |sum, tx| sum + Load::of(tx));
         let expensive_bytes = expensive_before - self.mempool.expensive_bytes();
         self.keep_deferred(cx, &commit.block, &executed.deferred);
         let misrouted = self.take_misrouted(&cx.ledger, executed);
@@ -336,8 +359,13 @@ impl Pool {
         let expired = expired.iter().map(|it| it.id).collect();
         self.mempool.expire(time_ms).iter().for_each(|id| self.remove(id));
         self.metering.on_executed(cx, &mut self.mempool, executed);
-        self.contenders.on_executed(cx, now.tick.0, &self.mempool, executed);
+        self.contenders.on_executed(cx, step.now.tick.0, &self.mempool, executed);
+        self.forwarder.retransmit(cx, step, &self.mempool);
         PoolChanges { expired, dropped, expensive_bytes, has_unparked, misrouted }
+    }
+
+    pub(crate) fn is_responsible(&self, id: &TxId) -> bool {
+        self.forwarder.is_responsible(id)
     }
 
     /// The transactions that this node is responsible for.

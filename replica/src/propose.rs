@@ -4,6 +4,7 @@
 
 mod draft;
 mod pacing;
+mod reminder;
 mod throttle;
 mod undecided;
 mod validate;
@@ -17,12 +18,13 @@ use crate::event::{Now, Timer};
 use crate::pool::{Pool, PoolChanges};
 use crate::relay::Inbox;
 use pacing::Pacing;
+use reminder::Reminder;
 use std::time::Duration;
 use throttle::Throttle;
 use undecided::UndecidedBlocks;
 use witan_consensus::engine::{Draft, Turn};
 use witan_ledger::Store;
-use witan_types::{Header, Height, Payload};
+use witan_types::{Header, Height, NodeId, Payload};
 
 /// The leader's state.
 #[derive(Debug)]
@@ -33,6 +35,7 @@ pub(crate) struct Proposer {
     /// Mempool scan cursor: transactions with a lower arrival number are in an ancestor of the turn.
     scan_from: u64,
     throttle: Throttle,
+    reminder: Reminder,
     /// The block time for which `Timer::Due` is set, in Unix milliseconds.
     due_timer: Option<u64>,
 }
@@ -56,7 +59,8 @@ pub(crate) struct Progress {
 impl Proposer {
     pub(crate) fn new(now: Now) -> Proposer {
         let undecided = UndecidedBlocks::new(now.tick);
-        Proposer { turn: None, undecided, scan_from: 0, throttle: Throttle::default(), due_timer: None }
+        let (throttle, reminder) = Default::default();
+        Proposer { turn: None, undecided, scan_from: 0, throttle, reminder, due_timer: None }
     }
 
     /// Records the engine's request for a payload, replacing any earlier turn.
@@ -168,6 +172,31 @@ impl Proposer {
             step.effects.timers.push((Timer::Due, Duration::from_millis(wait_ms.min(60_000))));
             self.due_timer = due_ms;
         }
+    }
+
+    /// Keeps `Timer::Remind` running while a BFT leader has something to propose.
+    pub(crate) fn set_reminder<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &Pool,
+        batches: &Batches,
+    ) {
+        if cx.members.is_bft() && (pool.mempool().has_unparked() || batches.store().ready().next().is_some())
+        {
+            self.reminder.set_timer(cx, step);
+        }
+    }
+
+    pub(crate) fn remind<S>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        leader: Option<NodeId>,
+        pool: &Pool,
+        batches: &Batches,
+    ) {
+        self.reminder.on_timer(cx, step, leader, (pool, batches.store(), &self.undecided));
     }
 
     pub(crate) fn on_due_timer(&mut self) {

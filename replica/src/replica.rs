@@ -29,6 +29,7 @@ use crate::peers::HEARTBEAT;
 use crate::pipeline::Pipeline;
 use crate::signing::SigningLog;
 use crate::verify::{Content, MessageVerifier, VerifiedMessage};
+use crate::window::{Backlog, Presence};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -39,8 +40,8 @@ use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
 use witan_types::{
-    Contents, EngineKind, Epoch, GroupId, Header, Height, LogId, NodeId, Outcome, PublicKey, TxId,
-    ValidatorIndex, View,
+    Contents, EngineKind, Epoch, GroupId, Header, Height, IdentifiedTransaction, LogId, NodeId, Outcome,
+    PublicKey, TxId, ValidatorIndex, View,
 };
 
 /// A snapshot of a group's status on this node.
@@ -125,6 +126,8 @@ pub struct GroupStatus {
     pub lacks_signer: bool,
     /// Whether it lacks its signer for one of the last two reasons, which a later epoch ends.
     pub is_refused: bool,
+    /// The longest wait of a transaction that this node must forward, sampled once a second. Parking restarts the wait.
+    pub backlog_age: Duration,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -190,6 +193,14 @@ pub trait Group: Send + Debug {
     }
     /// The state from which the host serves reads and schedules across shards, unless the ledger must not be served.
     fn inspect(&self) -> Option<Inspection<'_>> {
+        None
+    }
+    /// The report for the host's [admission window](crate::window).
+    fn backlog(&self) -> Option<Backlog> {
+        None
+    }
+    /// The state of a submitted transaction, for the same purpose.
+    fn presence(&self, _tx: &IdentifiedTransaction) -> Option<Presence> {
         None
     }
     /// The statements that wait for the remote signer, in the order in which it must get them. Each stays listed until its
@@ -345,6 +356,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                     self.drive(step, validated.map(|(id, verdict)| Input::Validated(id, verdict)));
                 }
             }
+            Timer::Remind => {
+                self.pipeline.remind(step, self.engine.as_ref().and_then(|it| it.get().status().leader));
+            }
             Timer::Pause | Timer::Shares => self.pipeline.on_lazy_timer(&timer, self.has_undecided()),
             other => self.pipeline.on_timer(step, &other),
         }
@@ -431,6 +445,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let proposal = self.pipeline.propose(step);
         self.drive(step, proposal.map(|(turn, draft)| Input::Payload(turn, draft)));
         self.pipeline.set_due_timer(step);
+        self.pipeline.set_reminder(step);
         step.effects.send.extend(self.engine.iter_mut().flat_map(|engine| engine.get_mut().released()));
     }
 
@@ -567,6 +582,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             recovered_at_ms: self.branches.recovered_at_ms,
             lacks_signer: pipeline.cannot_sign(),
             is_refused: pipeline.is_refused(),
+            backlog_age: pipeline.backlog_age(),
         }
     }
 
@@ -577,6 +593,14 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     fn is_pending(&self, id: &TxId) -> bool {
         !self.is_abandoned()
             && (self.pipeline.mempool().contains(id) || self.pipeline.context().ledger.remembers(id))
+    }
+
+    fn backlog(&self) -> Option<Backlog> {
+        Some(self.pipeline.backlog())
+    }
+
+    fn presence(&self, tx: &IdentifiedTransaction) -> Option<Presence> {
+        Some(self.pipeline.presence(tx))
     }
 
     fn holds_back(&self) -> bool {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_types::NodeId;
+use witan_types::genesis::Parameters;
 
 /// Timeout before another peer is also asked. It doubles with each unanswered request, because the links may
 /// be slow and duplicate responses would slow them further.
@@ -19,6 +20,37 @@ const ABANDON_AFTER: Duration = Duration::from_secs(12);
 /// The delay before a retransmission that follows `earlier` others. It doubles twice.
 pub(crate) fn backed_off(first: Duration, earlier: u32) -> Duration {
     first.saturating_mul(1 << earlier.min(2))
+}
+
+/// A moving queue postpones a retransmission for at most one part in so many of the longest transaction lifetime.
+const POSTPONEMENT_PARTS: u64 = 10;
+
+/// The earliest position in a sender's queue that was executed in this heartbeat interval, and in the previous one.
+///
+/// Items behind that position are probably waiting their turn. Sending them again would only add to an overload.
+#[derive(Debug, Default)]
+pub(crate) struct QueueFront<T> {
+    current: Option<T>,
+    previous: Option<T>,
+    max_postponement: Duration,
+}
+
+impl<T: Copy + Ord> QueueFront<T> {
+    pub(crate) fn on_executed(&mut self, position: T) {
+        self.current = Some(self.current.map_or(position, |front| front.min(position)));
+    }
+
+    /// Starts the next interval.
+    pub(crate) fn on_heartbeat(&mut self, parameters: &Parameters) {
+        self.previous = self.current.take();
+        self.max_postponement = Duration::from_millis(parameters.max_tx_lifetime_ms / POSTPONEMENT_PARTS);
+    }
+
+    /// Whether the item at `position`, whose retransmission has been due for `overdue`, should go on waiting.
+    pub(crate) fn postpones(&self, position: T, overdue: Duration) -> bool {
+        overdue < self.max_postponement
+            && self.current.iter().chain(&self.previous).any(|front| *front <= position)
+    }
 }
 
 /// Outstanding requests and each peer's failure count.

@@ -23,6 +23,7 @@ mod sim_recovery;
 mod sim_shapes;
 mod sim_signers;
 mod sim_slow_leader;
+mod sim_surge;
 mod sim_three_phase;
 mod sim_window;
 

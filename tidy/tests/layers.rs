@@ -32,6 +32,7 @@ const NODE_LAYERS: &[&str] = &[
 const REPLICA_LAYERS: &[&str] = &[
     "faults",
     "retry",
+    "window",
     "branch",
     "eligibility",
     "message",

@@ -1,5 +1,6 @@
 //! Networks under load, and the limits that share out their capacity.
 
+mod backpressure;
 mod bench;
 mod budget;
 mod fairness;

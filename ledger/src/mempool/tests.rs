@@ -221,3 +221,20 @@ fn those_that_are_named_are_offered_in_that_order_if_they_met_this() {
     assert_eq!(mempool.unpark_these(named.into_iter(), &key, 2), 2);
     assert_eq!(mempool.take(1 << 20, 0, &|_| false), [&list[0], &list[2], &list[3]]);
 }
+
+#[test]
+fn the_load_counts_batched_transactions_but_not_parked_ones() {
+    let (mut mempool, client) = (filled([waiting(1, 1, 100, 1)]), [10, 0, 0, 1].into());
+    let (before, tx) = (mempool.loads().clone(), waiting(1, 2, 100, 10));
+    mempool.admit(tx.clone(), Origin::Client(client), Cost::minimum(&tx)).unwrap();
+    mempool.set_batched(&tx.id(), true);
+    assert_eq!(mempool.loads().of_client(client), Load { count: 1, bytes: 2_000 });
+    mempool.park(&tx.id(), Parked::Room, 1);
+    mempool.back_off(&[(tx.id(), Cost { receipt: 10_000, ..Cost::minimum(&tx) })], 0);
+    assert_eq!(*mempool.loads(), before);
+    mempool.unpark(&Parked::Room, 1);
+    assert_eq!(mempool.loads().clients(), Load { count: 1, bytes: 5_000 }, "at its new cost");
+    mempool.park(&tx.id(), Parked::Room, 2);
+    mempool.remove(&tx.id());
+    assert_eq!(*mempool.loads(), before);
+}

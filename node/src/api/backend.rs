@@ -277,6 +277,10 @@ impl Backend for NodeBackend {
         self.submitter.submit_and_wait(Origin::Client(client), tx, wait, timeout).await
     }
 
+    fn check_batch_from(&self, client: IpAddr, bytes: usize) -> Result<(), RpcError> {
+        self.submitter.check_batch(client, bytes)
+    }
+
     async fn submit_batch_from(
         &self,
         client: IpAddr,

@@ -1,6 +1,6 @@
 //! Periodic sampling of the metrics that the event loop does not see: health, peers, the disk and the process.
 
-use crate::api::backend::NodeBackend;
+use crate::api::backend::{Ledgers, NodeBackend};
 use metrics::gauge;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,6 +11,9 @@ use witan_storage::Storage;
 use witan_types::{GroupId, NodeId};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The gauges that end when their shard retires.
+const SHARD_GAUGES: [&str; 4] =
+    ["witan_slots", "witan_backlog_age_seconds", "witan_window_transactions", "witan_window_bytes"];
 
 /// The label values of the previous sample. The exporter cannot remove a series, so those that end are overwritten.
 #[derive(Default)]
@@ -28,6 +31,7 @@ pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free
         sampler.health(&backend);
         sampler.peers(&backend);
         sampler.slots(&backend);
+        backlogs(&backend.ledgers);
         moves(&backend);
         refusal(&backend);
         queues(&backend);
@@ -80,8 +84,19 @@ impl Sampler {
                 .set(directory.slots().slots_of(*group).iter().count() as f64);
         }
         for group in former.difference(&self.shards) {
-            gauge!("witan_slots", "group" => group.to_string()).set(f64::NAN);
+            for name in SHARD_GAUGES {
+                gauge!(name, "group" => group.to_string()).set(f64::NAN);
+            }
         }
+    }
+}
+
+pub(super) fn backlogs(ledgers: &Ledgers) {
+    for (group, age) in ledgers.backlog_ages() {
+        gauge!("witan_backlog_age_seconds", "group" => group.to_string()).set(age);
+        let Some(limit) = ledgers.shared.window.lock().limit(group) else { continue };
+        gauge!("witan_window_transactions", "group" => group.to_string()).set(limit.count as f64);
+        gauge!("witan_window_bytes", "group" => group.to_string()).set(limit.bytes as f64);
     }
 }
 

@@ -9,6 +9,7 @@ use crate::ingress::signatures::Signatures;
 use crate::os::priority::{self, lower_priority};
 use crate::os::shortage::CpuPressure;
 use crate::runtime::Command;
+use crate::runtime::admission::Pass;
 use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
 use crate::wire;
 use std::collections::BTreeMap;
@@ -18,9 +19,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 use tokio::sync::Semaphore;
 use witan_p2p::LinkRoom;
-use witan_replica::{
-    MessageVerifier, Origin, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures,
-};
+use witan_replica::{MessageVerifier, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures};
 use witan_types::{ChainId, GroupId, IdentifiedTransaction, NodeId, Scheme};
 
 /// The queue capacity for client submissions, and the total for validator frames. Frames beyond a validator's share are
@@ -70,7 +69,7 @@ impl ClientVerifier {
     /// `None` under overload.
     pub(crate) fn submit(
         &self,
-        origin: Origin,
+        pass: impl Into<Pass>,
         transactions: impl IntoIterator<Item = Routed>,
     ) -> Option<Submitted> {
         let judge_chain = |(group, known): Routed| match known.transaction.chain == self.chain {
@@ -81,7 +80,7 @@ impl ClientVerifier {
         let count = u16::try_from(transactions.len()).unwrap_or(u16::MAX).clamp(1, MAX_UNANSWERED);
         let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
         let (submission, submitted) = Submission::new(transactions, Some(room));
-        let mut submission = submission.with_origin(origin);
+        let mut submission = submission.with_origin(pass);
         if self.is_lone(&submission, Instant::now()) {
             submission = drop_invalid(self.signatures.as_ref(), submission);
             match self.commands.try_send(Command::Submit(vec![submission])) {

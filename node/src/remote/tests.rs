@@ -5,7 +5,7 @@ mod vectors;
 use super::message::Stamp;
 use super::*;
 use crate::maintenance::fixture::{Chains, SHARD};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use tokio::runtime::{Builder, Runtime};
 use witan_ledger::absence::{Finding, Search};
 use witan_ledger::records::Record;
@@ -22,6 +22,7 @@ use witan_types::{
 
 /// The remote group, hosted by the first four validators.
 pub(crate) const GROUP: GroupId = GroupId(2);
+pub(crate) const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const MEMBERS: u8 = 4;
 /// The index of the querying node.
 const ASKER: u8 = 4;
@@ -82,10 +83,11 @@ type Says = fn(&QueryKind) -> Answer;
 pub(crate) struct Stage {
     pub(crate) runtime: Runtime,
     pub(crate) elsewhere: Arc<RemoteGroups>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Stage {
-    fn new(says: [Says; MEMBERS as usize]) -> Stage {
+    pub(super) fn new(says: [Says; MEMBERS as usize]) -> Stage {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let mut peers = Vec::new();
         for (place, says) in (0..).zip(says) {
@@ -106,13 +108,14 @@ impl Stage {
         }
         let (own, mut events) = network(&runtime, ASKER, peers);
         let queries = Arc::new(PendingQueries::default());
+        let shared = Arc::new(Shared::new());
         let elsewhere = RemoteGroups::new(
             &genesis(),
             Topology::new(Directory::first(&genesis()), [GroupId::ROOT, GroupId(1)]),
             Limits::default(),
             own.clone(),
             Arc::clone(&queries),
-            Clock::default(),
+            &shared,
         );
         runtime.spawn(async move {
             while let Some(event) = events.recv().await {
@@ -124,7 +127,7 @@ impl Stage {
         while own.peers().iter().filter(|peer| peer.protocol.is_some()).count() < usize::from(MEMBERS) {
             std::thread::yield_now();
         }
-        Stage { runtime, elsewhere: Arc::new(elsewhere.unwrap()) }
+        Stage { runtime, elsewhere: Arc::new(elsewhere.unwrap()), shared }
     }
 
     /// A node that has come to host all groups.
@@ -147,6 +150,15 @@ impl Stage {
 pub(crate) fn keys() -> Vec<Key> {
     let owned = |key: &Key| first_slots(&genesis(), GROUP).contains(&witan_ledger::slot_of(key));
     (0..).map(|number| Key::from(&*format!("key/{number}"))).filter(owned).take(2).collect()
+}
+
+/// A put of this many bytes in the remote group.
+pub(crate) fn put(salt: u64, bytes: usize) -> IdentifiedTransaction {
+    let key = SecretKey::from_seed([77; 32]);
+    let ops = vec![Op::Put { key: keys()[0].clone(), value: vec![1; bytes] }];
+    let (chain, signer): (ChainId, _) = (genesis().chain(), Account(key.public()));
+    let expires_at_ms = Clock::default().wall_ms() + 60_000;
+    Transaction { chain, signer, salt, expires_at_ms, checks: vec![], ops }.sign(&key).into()
 }
 
 pub(crate) fn id() -> TxId {
@@ -347,14 +359,10 @@ fn an_unproven_response_needs_more_members_than_may_be_faulty() {
 
 #[test]
 fn a_transaction_stays_queued_until_more_members_reject_it_than_may_be_faulty() {
-    let key = SecretKey::from_seed([77; 32]);
-    let ops = vec![Op::Put { key: keys()[0].clone(), value: vec![1] }];
-    let (chain, signer): (ChainId, _) = (genesis().chain(), Account(key.public()));
-    let expires_at_ms = Clock::default().wall_ms() + 60_000;
-    let transaction = Transaction { chain, signer, salt: 1, expires_at_ms, checks: vec![], ops }.sign(&key);
-    let pooled = IdentifiedTransaction::from(transaction);
+    let pooled = put(1, 1);
     let submit = |stage: &Stage| {
-        let admissions = stage.runtime.block_on(stage.elsewhere.submit(GROUP, vec![pooled.clone()]));
+        let admissions =
+            stage.runtime.block_on(stage.elsewhere.submit(Origin::Local, GROUP, vec![pooled.clone()]));
         assert!(admissions[0].may_commit, "a Byzantine member may keep it");
         (vec![admissions[0].admission.clone()], stage.elsewhere.keeps(&pooled.id()))
     };

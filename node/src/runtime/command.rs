@@ -1,7 +1,7 @@
 //! The events that other threads send to the event loop.
 
 use super::groups::OpenGroup;
-use super::submission::Submission;
+use super::submission::{Routed, Submission};
 use super::writers::{Barrier, Durable};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use witan_ledger::reads::Cut;
 use witan_p2p::{LinkRoom, ResponseToken};
 use witan_replica::event::LowSpace;
 use witan_replica::host::{NoCut, Subject};
+use witan_replica::window::Presence;
 use witan_replica::{Event, SignerView, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
 use witan_types::{GroupId, NodeId, Signature, TxId};
@@ -40,6 +41,8 @@ pub(crate) enum Command {
     Recover(Box<SignedRecovery>, oneshot::Sender<Result<(), String>>),
     /// Asks whether a transaction is pending in any hosted group.
     IsPending(TxId, oneshot::Sender<bool>),
+    /// Asks for the state of unverified transactions that have met a full admission window.
+    Presence(Vec<Routed>, oneshot::Sender<Vec<Presence>>),
     /// Asks for a fresh cut of some keys.
     Read(Subject, oneshot::Sender<Result<Cut, NoCut>>),
     /// Consensus records and batches are durable.

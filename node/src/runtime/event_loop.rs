@@ -25,10 +25,12 @@ use tokio::sync::{oneshot, watch};
 use witan_consensus::engine::Tick;
 use witan_consensus::guard;
 use witan_ledger::Workers;
+use witan_ledger::mempool::Loads;
 use witan_ledger::reads::Cut;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::event::LowSpace;
 use witan_replica::host::{Action, Host, LogWrite, NoCut};
+use witan_replica::window::Backlog;
 use witan_replica::{
     Admission, Effects, Event, FailureReport, Group, GroupStatus, Now, Origin, SharedSignatures, Standing,
 };
@@ -185,6 +187,11 @@ impl EventLoop {
     }
 
     fn close_group(&mut self, id: GroupId, barrier: Barrier) {
+        // The mempool ends with the replica, and no report follows until the group reopens.
+        if let Some(mut backlog) = self.backlog(id) {
+            (backlog.pending, backlog.is_cut_off) = (Loads::default(), false);
+            self.shared.window.lock().observe(self.now().tick, id, backlog);
+        }
         self.host.remove_group(id);
         self.timers.clear(id);
         self.closed.insert(id);
@@ -369,6 +376,9 @@ impl EventLoop {
                 // The requester may have timed out.
                 answer.send(host.is_pending(&id)).ok();
             }
+            Command::Presence(list, answer) => {
+                answer.send(list.iter().map(|(group, tx)| host.presence(now, *group, tx)).collect()).ok();
+            }
             Command::Read(subject, answer) => drop(self.readers.insert(host.read(now, subject), answer)),
             Command::Durable(durable) => self.on_durable(durable),
             Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
@@ -411,8 +421,22 @@ impl EventLoop {
             self.report_upgradable();
         }
         let admissions = self.host.submit(self.now(), group, list);
+        // Before the submissions release their places, so that the window never misses them.
+        self.report_backlog(group);
         self.perform_actions();
         admissions
+    }
+
+    fn report_backlog(&self, group: GroupId) {
+        if let Some(backlog) = self.backlog(group) {
+            self.shared.window.lock().observe(self.now().tick, group, backlog);
+        }
+    }
+
+    /// `None` until clients are routed to the replica, because the outbox reports the shard until then.
+    fn backlog(&self, group: GroupId) -> Option<Backlog> {
+        let is_hosted = self.adopter.as_ref().is_none_or(|adopter| adopter.topology.hosts(group));
+        self.host.group(group).filter(|_| is_hosted)?.backlog()
     }
 
     fn step(&mut self, group: GroupId, event: Event) {
@@ -524,6 +548,7 @@ impl EventLoop {
         let measure = elapsed.saturating_sub(self.measured) >= MEASURE_INTERVAL;
         for (id, group) in self.host.groups() {
             let status = group.status(now);
+            self.report_backlog(id);
             if measure && !self.host.directory().is_retired(id) {
                 self.meter.status(&status);
             }

@@ -2,6 +2,7 @@
 //!
 //! Readers hold its locks only briefly, so they do not stall the loop.
 
+use super::admission::SharedWindow;
 use crate::chaos::injector::Script;
 use crate::health::backlog::Backlog;
 use crate::health::progress::Progress;
@@ -47,6 +48,7 @@ pub(crate) struct Shared {
     pub(crate) tracer: Option<Tracer>,
     /// Absent with a local key.
     pub(crate) signer: Option<Arc<SignerWatch>>,
+    pub(crate) window: SharedWindow,
     backlog: Mutex<Backlog>,
     started: Instant,
     beat_ms: AtomicU64,
@@ -93,6 +95,7 @@ impl Shared {
             script: Arc::default(),
             tracer: None,
             signer: None,
+            window: SharedWindow::default(),
             backlog: Mutex::default(),
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),

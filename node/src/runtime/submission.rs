@@ -3,6 +3,7 @@
 //!
 //! A verified batch reaches each group in one step, and the client's task is not woken in between.
 
+use super::admission::Pass;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
@@ -27,7 +28,7 @@ pub(crate) type Answer = Result<Admission, Refused>;
 pub(crate) struct Submission {
     /// The transactions in request order, with each refused one replaced by the reason.
     pub(crate) transactions: Vec<Result<Routed, Refused>>,
-    origin: Origin,
+    pass: Pass,
     answers: oneshot::Sender<Vec<Answer>>,
     objection: Arc<Notify>,
     /// Held until the submission is answered, even if the client disconnects.
@@ -49,14 +50,14 @@ impl Submission {
         let ((sender, receiver), objection) = (oneshot::channel(), Arc::default());
         let submitted = Submitted { answers: receiver, objection: Arc::clone(&objection) };
         (
-            Submission { transactions, origin: Origin::Local, answers: sender, objection, _room: room },
+            Submission { transactions, pass: Origin::Local.into(), answers: sender, objection, _room: room },
             submitted,
         )
     }
 
-    /// Sets the client or peer that sent the submission.
-    pub(crate) fn with_origin(self, origin: Origin) -> Submission {
-        Submission { origin, ..self }
+    /// Sets the client or peer that sent the submission, with its place in the admission window if it has one.
+    pub(crate) fn with_origin(self, pass: impl Into<Pass>) -> Submission {
+        Submission { pass: pass.into(), ..self }
     }
 
     fn answer(self, mut admission_by: impl FnMut(GroupId) -> Admission) {
@@ -64,6 +65,9 @@ impl Submission {
             self.transactions.into_iter().map(|routed| routed.map(|(group, _)| admission_by(group)));
         let answers: Vec<Answer> = answers.collect();
         let are_pending = answers.iter().all(|answer| *answer == Ok(Admission::Pending));
+        // `Elsewhere` is the answer for a remote group.
+        self.pass
+            .finish(answers.iter().any(|it| matches!(it, Ok(Admission::Pending | Admission::Elsewhere))));
         // The client may have disconnected.
         drop(self.answers.send(answers));
         if !are_pending {
@@ -94,7 +98,7 @@ pub(crate) fn admit(
     let mut lists: BTreeMap<GroupId, Vec<(Origin, IdentifiedTransaction)>> = BTreeMap::new();
     for submission in &submissions {
         for (group, known) in submission.transactions.iter().flatten() {
-            lists.entry(*group).or_default().push((submission.origin, known.clone()));
+            lists.entry(*group).or_default().push((submission.pass.origin, known.clone()));
         }
     }
     let mut admissions: BTreeMap<GroupId, _> =

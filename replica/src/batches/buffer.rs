@@ -4,7 +4,9 @@ use crate::event::Now;
 use crate::stretch::{self, MAX_UNCROWDED};
 use std::time::Duration;
 use witan_consensus::engine::Tick;
-use witan_types::IdentifiedTransaction;
+use witan_ledger::Mempool;
+use witan_ledger::mempool::Parked;
+use witan_types::{IdentifiedTransaction, TxId};
 
 /// The normal batching delay: transactions that arrive within it are sent together.
 const DELAY: Duration = Duration::from_millis(5);
@@ -27,6 +29,8 @@ pub(super) struct Buffer {
     transactions: Vec<IdentifiedTransaction>,
     bytes: usize,
     flushed: Option<Tick>,
+    /// The last transaction of the latest flush.
+    last_sent: Option<TxId>,
 }
 
 fn size(list: &[IdentifiedTransaction]) -> usize {
@@ -35,7 +39,7 @@ fn size(list: &[IdentifiedTransaction]) -> usize {
 
 impl Buffer {
     pub(super) fn new(min_batch_bytes: usize) -> Buffer {
-        Buffer { min_batch_bytes, transactions: Vec::new(), bytes: 0, flushed: None }
+        Buffer { min_batch_bytes, transactions: Vec::new(), bytes: 0, flushed: None, last_sent: None }
     }
 
     pub(super) fn extend(&mut self, list: Vec<IdentifiedTransaction>) {
@@ -45,7 +49,18 @@ impl Buffer {
 
     pub(super) fn take(&mut self, now: Now) -> Vec<IdentifiedTransaction> {
         (self.bytes, self.flushed) = (0, Some(now.tick));
+        self.last_sent = self.transactions.last().map(IdentifiedTransaction::id);
         std::mem::take(&mut self.transactions)
+    }
+
+    /// Whether the buffer holds little and the previous flush is decided, so that waiting would gather nothing. A block
+    /// has already dealt with a parked transaction, unless it is withheld.
+    pub(super) fn is_alone(&self, mempool: &Mempool, factor: u32) -> bool {
+        let is_undecided = |id: TxId| {
+            mempool.contains(&id) && matches!(mempool.obstacle(&id), None | Some(Parked::Withheld))
+        };
+        let is_little = self.transactions.len() == 1 || self.bytes < self.min_batch_bytes;
+        is_little && factor <= MAX_UNCROWDED && !self.last_sent.is_some_and(is_undecided)
     }
 
     /// Whether the transactions reach the minimum batch size.

@@ -10,9 +10,11 @@ mod entry;
 
 pub(crate) use entry::BatchEntry;
 
+use crate::retry::QueueFront;
 use entry::{Availability, Contents, Quota, Stage};
 use std::collections::BTreeMap;
 use witan_consensus::engine::Tick;
+use witan_types::genesis::Parameters;
 use witan_types::{
     BatchName, Hash, Height, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, ValidatorIndex,
 };
@@ -44,6 +46,8 @@ pub(crate) struct BatchStore {
     bytes: BTreeMap<Quota, usize>,
     /// For each executed batch, in `entries` or not: the latest height that included it, and its expiry.
     executed: BTreeMap<Hash, (Height, u64)>,
+    /// The progress of each author's batches, by storage number.
+    fronts: BTreeMap<ValidatorIndex, QueueFront<u64>>,
 }
 
 /// A batch's storage number and its on-disk encoding.
@@ -314,6 +318,9 @@ impl BatchStore {
 
     /// Records that the executed block at `height` included the batch.
     pub(crate) fn executed(&mut self, height: Height, digest: Hash, until_ms: u64) {
+        if let Some(contents) = self.entries.get(&digest).and_then(|entry| entry.contents.as_ref()) {
+            self.fronts.entry(contents.author).or_default().on_executed(contents.number);
+        }
         self.decided(&digest);
         self.charge_to(None, &digest);
         let (newest, _) = self.executed.entry(digest).or_insert((height, until_ms));
@@ -345,13 +352,30 @@ impl BatchStore {
     }
 
     /// The stored batches that are neither executed nor spent, and were received or last sent no later than
-    /// `before`.
-    pub(crate) fn overdue(&mut self, before: Tick) -> impl Iterator<Item = &mut BatchEntry> {
-        let executed = &self.executed;
+    /// `before`. Leaves out those that wait behind their author's earlier batches, except for another member's
+    /// uncertified ones, which it may be withholding.
+    pub(crate) fn overdue(
+        &mut self,
+        before: Tick,
+        me: Option<ValidatorIndex>,
+    ) -> impl Iterator<Item = &mut BatchEntry> {
+        let (executed, fronts) = (&self.executed, &self.fronts);
         self.entries.values_mut().filter(move |entry| {
-            let is_needed = !entry.is_spent() && !executed.contains_key(&entry.name.digest);
-            entry.contents.is_some() && is_needed && entry.since <= before
+            let Some((contents, overdue)) = entry.contents.as_ref().zip(before.0.checked_sub(entry.since.0))
+            else {
+                return false;
+            };
+            let is_queued = (Some(contents.author) == me
+                || matches!(entry.availability, Availability::Certified { .. }))
+                && fronts
+                    .get(&contents.author)
+                    .is_some_and(|front| front.postpones(contents.number, overdue));
+            !is_queued && !entry.is_spent() && !executed.contains_key(&entry.name.digest)
         })
+    }
+
+    pub(crate) fn on_heartbeat(&mut self, parameters: &Parameters) {
+        self.fronts.values_mut().for_each(|front| front.on_heartbeat(parameters));
     }
 
     /// Records that the batch's transactions are withheld from inline proposal in favour of the batch.

@@ -125,6 +125,16 @@ impl UndecidedBlocks {
         self.inline().any(|ids| ids.binary_search(id).is_ok())
     }
 
+    /// Whether any tracked block, ancestor or not, has the transaction inline.
+    pub(super) fn has_proposed(&self, id: &TxId) -> bool {
+        self.blocks.values().any(|block| block.inline.binary_search(id).is_ok())
+    }
+
+    /// Whether any tracked block references the batch.
+    pub(super) fn has_named(&self, digest: &Hash) -> bool {
+        self.blocks.values().any(|block| block.batches.contains(digest))
+    }
+
     /// The number of transactions in the ancestors.
     pub(super) fn transactions(&self) -> usize {
         self.ancestors().map(|block| block.transactions).sum()

@@ -196,7 +196,7 @@ impl Hosts {
         self.run(duration, duration.min(Duration::from_millis(5)));
     }
 
-    fn run(&mut self, duration: Duration, step: Duration) {
+    pub(crate) fn run(&mut self, duration: Duration, step: Duration) {
         for _ in 0..duration.as_millis().checked_div(step.as_millis()).unwrap_or(1) {
             self.elapsed += step;
             for at in 0..self.machines.len() {

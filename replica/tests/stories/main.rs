@@ -15,6 +15,8 @@ mod crossing;
 mod disk;
 mod envelopes;
 mod fairness;
+mod flushing;
+mod forwarding;
 mod heartbeats;
 mod hosts;
 mod intake;

@@ -329,6 +329,14 @@ pub trait Backend: Followed {
         self.submit(tx, wait, timeout).await
     }
 
+    /// Checks a `tx_submitBatch` whose parameters have this many bytes, before they are decoded.
+    ///
+    /// # Errors
+    /// [`RpcError::RateLimited`] if the node is overloaded and the client is above its share.
+    fn check_batch_from(&self, _client: IpAddr, _bytes: usize) -> Result<(), RpcError> {
+        Ok(())
+    }
+
     /// [`Backend::submit_batch`] for the client at this address.
     async fn submit_batch_from(
         &self,

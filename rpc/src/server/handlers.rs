@@ -68,6 +68,11 @@ trait Handle: Method {
 
 /// A method whose handling may depend on who calls.
 trait HandleFrom: Method {
+    /// May refuse a call before its parameters are decoded.
+    fn precheck(_: &Service, _: &Origin, _params: &str) -> Result<(), RpcError> {
+        Ok(())
+    }
+
     /// Answers it.
     fn handle_from(
         self,
@@ -138,7 +143,9 @@ fn answer<M: HandleFrom + Rule + Send + 'static>(
     params: Option<&str>,
     draft: Draft,
 ) -> BoxFuture<'static, String> {
-    let request = Arguments::split(params, M::NAMES).and_then(|arguments| M::read(&arguments));
+    let request = M::precheck(service, &origin, params.unwrap_or_default())
+        .and_then(|()| Arguments::split(params, M::NAMES))
+        .and_then(|arguments| M::read(&arguments));
     let request = request.and_then(|request| authorize(&request, &origin.grant).map(|()| request));
     let service = Arc::clone(service);
     Box::pin(async move {

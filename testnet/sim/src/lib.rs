@@ -10,6 +10,7 @@
 //! default, those with pruning and state sync, an enumerated crash point, a stalled group, a flood or a scenario file's [`Timetable`]. Then all faults
 //! *heal*, and every group must make progress before a deadline. Final checks cover the client history and the disks. A
 //! fault-free plan, [`Prospect`], predicts performance on modelled hardware, and [`Overload`] slows that hardware down.
+//! A [`Surge`] offers more than the blocks can hold, to test the admission window.
 //!
 //! A randomized run *counts* only if every shard decided enough blocks under enough kinds of fault; this exposes runs
 //! that pass vacuously.
@@ -81,3 +82,4 @@ pub use witan_replica::attack::Attack;
 pub use workload::flood::{Flood, FloodCost};
 pub use workload::overload::{Disturbance, Overload, OverloadReport};
 pub use workload::prediction::{Offered, Prediction, Prospect, Work};
+pub use workload::surge::{Surge, SurgeReport};

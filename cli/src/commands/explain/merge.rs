@@ -371,8 +371,8 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
                 .all(|name| known(name) || is_shut_out(name) || own_report(name, answers).is_some());
         !is_consequence || stopped.insert(finding.group)
     });
-    // A missing signer is the cause of what the other nodes find.
-    fresh.sort_by_key(|finding| !is(finding, "SIGNER_UNAVAILABLE"));
+    // A missing signer is the cause of what the other nodes find, and a backlog is a consequence.
+    fresh.sort_by_key(|finding| (!is(finding, "SIGNER_UNAVAILABLE"), is(finding, "OLD_BACKLOG")));
     let more = fresh.len().saturating_sub(MAX_TOLD);
     fresh.truncate(MAX_TOLD);
     let mut sentences: Vec<String> = Vec::new();

@@ -18,6 +18,7 @@ use crate::runtime::shared::{Shared, View};
 use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use tokio::time::Instant;
 use witan_ledger::directory::Validator;
 use witan_ledger::execute::groups_of;
@@ -127,6 +128,15 @@ impl Ledgers {
         }
         let view = self.shared.view(group);
         view.ok_or_else(|| RpcError::not_found(format!("group {group} on this node")))
+    }
+
+    /// For each running group, the longest wait of a transaction that this node must forward.
+    pub(crate) fn backlog_ages(&self) -> BTreeMap<GroupId, Duration> {
+        let age = |group: GroupId| {
+            let hosted = self.shared.view(group).map_or(Duration::ZERO, |view| view.status.backlog_age);
+            (group, hosted.max(self.remote.backlog_age(group)))
+        };
+        self.directory().shards().chain([GroupId::ROOT]).map(age).collect()
     }
 
     /// One lying peer can start a state sync, so it counts only if the group is known to be ahead.
@@ -277,4 +287,4 @@ impl Ledgers {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

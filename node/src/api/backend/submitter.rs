@@ -1,5 +1,7 @@
 //! Transaction submission.
 
+mod backpressure;
+
 use super::errors::{RETRY_AFTER_MS, needs_protocol, outcome_unknown, refused, stopping, too_late};
 use super::ledgers::{Ledgers, is_syncing};
 use super::tracker::{Found, Tracker, confirm_unwritten};
@@ -9,6 +11,7 @@ use crate::health::traces;
 use crate::ingress::client_signatures::ClientVerifier;
 use crate::remote::{Forwarded, slot_moving};
 use crate::runtime::Command;
+use crate::runtime::admission::Pass;
 use crate::runtime::shared::{End, View};
 use crate::runtime::submission::{Answer, Routed, Submission, Submitted};
 use futures::future::{join_all, maybe_done, select};
@@ -21,6 +24,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use witan_ledger::Origin;
 use witan_ledger::configuration::{SignedRecovery, reading as configuration};
+use witan_ledger::mempool::Load;
 use witan_replica::Admission;
 use witan_replica::Standing;
 use witan_rpc::parameter::Wait;
@@ -112,6 +116,9 @@ impl Submitter {
             result = expiry => result,
             status = witness, if has_witness => Ok(status),
         };
+        if let Err(RpcError::MempoolFull { retry_after_ms }) = &mut result {
+            *retry_after_ms = self.on_refused(self.ledgers.coordinator_of(&tx)?, Load::of(&tx));
+        }
         if let Ok(status) = &mut result
             && !status.phases.is_empty()
         {
@@ -138,15 +145,18 @@ impl Submitter {
         let mut is_retry = false;
         loop {
             let (id, copy) = (tx.id(), tx.clone());
+            // A retry bypasses the window, whose refusal would claim that the request had no effect.
+            let pass = if is_retry { origin.into() } else { self.enter_alone(origin, tx).await? };
             let result = if self.awaits_state(self.ledgers.coordinator_of(tx)?) {
+                drop(pass);
                 Err(awaiting_state())
             } else if wait == Wait::Accepted || self.ledgers.remote.groups().next().is_none() {
                 // If all groups are hosted, the waiter hears of the transaction wherever it ends.
-                self.submit_to_owner(origin, copy, wait, deadline).await
+                self.submit_to_owner(pass, copy, wait, deadline).await
             } else {
                 let direct = async {
                     Ok(Found {
-                        status: self.submit_to_owner(origin, copy, wait, deadline).await?,
+                        status: self.submit_to_owner(pass, copy, wait, deadline).await?,
                         block_id: None,
                     })
                 };
@@ -185,7 +195,7 @@ impl Submitter {
 
     pub(crate) async fn submit_to_owner(
         &self,
-        origin: Origin,
+        pass: Pass,
         tx: IdentifiedTransaction,
         wait: Wait,
         deadline: Instant,
@@ -194,13 +204,14 @@ impl Submitter {
         self.ledgers.require_served(group)?;
         if self.ledgers.remote.has(group) {
             self.ledgers.require_protocol(&pooled.transaction)?;
-            admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
-            return Ok(Box::pin(self.submit_remote(group, pooled, wait, deadline)).await?.status);
+            let origin = pass.origin;
+            admission_in(self.dispatch(pass, [(group, pooled.clone())])?.answers().await.pop())?;
+            return Ok(Box::pin(self.submit_remote(origin, group, pooled, wait, deadline)).await?.status);
         }
         if wait == Wait::Accepted {
-            return self.status_after(pooled.id(), self.dispatch(origin, [(group, pooled)])?).await;
+            return self.status_after(pooled.id(), self.dispatch(pass, [(group, pooled)])?).await;
         }
-        let status = self.submit_until_final(origin, (group, pooled), deadline).await?;
+        let status = self.submit_until_final(pass, (group, pooled), deadline).await?;
         match wait {
             Wait::Accepted | Wait::Committed => Ok(status),
             Wait::Sealed => self.tracker.wait_sealed(status, deadline).await,
@@ -226,14 +237,15 @@ impl Submitter {
             if routed.iter().any(|(group, _)| self.ledgers.is_fetching_state(*group)) {
                 return Err(awaiting_state());
             }
-            let admissions = self.admit(origin, &routed).await?;
+            let admissions = self.admit_within_window(origin, &routed).await;
             let (mut results, mut refusals) = (Vec::with_capacity(count), Vec::new());
             for ((group, pooled), admitted) in routed.iter().zip(admissions) {
                 let admitted = self.ledgers.require_served(*group).and(admitted);
                 results.push(admitted.and_then(|admission| self.admitted(pooled.id(), admission)));
             }
+            self.set_retry_hints(&routed, &mut results);
             for ((_, pooled), result) in routed.iter().zip(&mut results) {
-                if result.is_err() {
+                if !matches!(result, Ok(_) | Err(RpcError::MempoolFull { .. })) {
                     refusals.push(async move {
                         *result = self.tracker.confirm_refusal(pooled, result.clone()).await
                     });
@@ -254,11 +266,11 @@ impl Submitter {
     /// Queues transactions for verification. A full queue is reported as a full mempool.
     fn dispatch(
         &self,
-        origin: Origin,
+        pass: Pass,
         transactions: impl IntoIterator<Item = Routed>,
     ) -> Result<Submitted, RpcError> {
         self.client_verifier
-            .submit(origin, transactions)
+            .submit(pass, transactions)
             .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
     }
 
@@ -268,8 +280,9 @@ impl Submitter {
     }
 
     /// Submits transactions to their hosted or remote groups. Returns one result per transaction, in order.
-    async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
-        let mut here = self.dispatch(origin, transactions.iter().cloned())?.answers().await.into_iter();
+    async fn admit(&self, pass: Pass, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
+        let origin = pass.origin;
+        let mut here = self.dispatch(pass, transactions.iter().cloned())?.answers().await.into_iter();
         let (mut elsewhere, mut answers) = (ByGroup::new(), Vec::with_capacity(transactions.len()));
         for (place, (group, pooled)) in transactions.iter().enumerate() {
             match admission_in(here.next()) {
@@ -285,7 +298,7 @@ impl Submitter {
         let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
             let ids: Vec<TxId> = list.iter().map(IdentifiedTransaction::id).collect();
             // The outbox retries them, so the client need not wait for unresponsive members.
-            let submit = self.ledgers.remote.submit(group, list);
+            let submit = self.ledgers.remote.submit(origin, group, list);
             let results = tokio::time::timeout(SUBMIT_TIMEOUT, submit).await.unwrap_or_default();
             let results = results.into_iter().chain(std::iter::repeat(Forwarded::PENDING));
             ids.into_iter().zip(results).map(|(id, result)| self.forwarded(id, result)).collect()
@@ -380,7 +393,7 @@ impl Submitter {
     /// notification. Shutdown ends the wait immediately, but the transaction may still commit through other nodes.
     async fn submit_until_final(
         &self,
-        origin: Origin,
+        pass: Pass,
         (group, pooled): Routed,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
@@ -391,7 +404,7 @@ impl Submitter {
             .wait_for(id)
             .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
-        let submitted = self.dispatch(origin, [(group, pooled)])?;
+        let submitted = self.dispatch(pass, [(group, pooled)])?;
         select(told.as_mut(), pin!(submitted.objection())).await;
         // Check the admission even after a notification: a forgery has the same id as the transaction it copies.
         let status = self.status_after(id, submitted).await?;
@@ -424,6 +437,7 @@ impl Submitter {
     /// proof, so committed implies sealed.
     pub(crate) async fn submit_remote(
         &self,
+        origin: Origin,
         group: GroupId,
         pooled: IdentifiedTransaction,
         wait: Wait,
@@ -431,7 +445,7 @@ impl Submitter {
     ) -> Result<Found, RpcError> {
         let id = pooled.id();
         let submitted =
-            tokio::time::timeout_at(deadline, self.ledgers.remote.submit(group, vec![pooled])).await;
+            tokio::time::timeout_at(deadline, self.ledgers.remote.submit(origin, group, vec![pooled])).await;
         // On a timeout the transaction stays in the outbox, which retries until a member responds.
         let result = submitted.ok().and_then(|mut results| results.pop()).unwrap_or(Forwarded::PENDING);
         let admission = self.forwarded(id, result)?;

@@ -9,6 +9,7 @@ const COUNTERS: &[(&str, &str)] = &[
     ("witan_transactions_failed_total", "Transactions executed without effect"),
     ("witan_transactions_aborted_total", "Aborted cross-shard transactions that this group coordinated"),
     ("witan_transactions_expired_total", "Transactions that expired in the mempool"),
+    ("witan_transactions_refused_total", "Client transactions refused for lack of room"),
     (
         "witan_missed_votes_total",
         "Blocks sealed while this node voted and that member was unreachable or not voting",
@@ -25,7 +26,11 @@ const COUNTERS: &[(&str, &str)] = &[
     ),
     ("witan_peer_misbehaviours_total", "Protocol violations by peers"),
     ("witan_rpc_errors_total", "RPC calls that returned an error"),
-    ("witan_rpc_rate_limited_total", "RPC calls refused by the rate limit or rpc.max_calls"),
+    (
+        "witan_rpc_rate_limited_total",
+        "RPC calls refused by the rate limit or rpc.max_calls, and batches refused undecoded",
+    ),
+    ("witan_connection_limit_total", "Connections closed or refused at a connection limit"),
     ("witan_strict_reads_total", "Strict reads that clients requested"),
     (
         "witan_strict_read_fallbacks_total",
@@ -43,6 +48,9 @@ const GAUGES: &[(&str, &str)] = &[
     ("witan_sealed_height", "Latest sealed block; leaders pause at 16 unsealed blocks"),
     ("witan_mempool_transactions", "Transactions in the mempool"),
     ("witan_mempool_bytes", "Size of the mempool"),
+    ("witan_backlog_age_seconds", "Longest wait of a pending transaction that this node accepted"),
+    ("witan_window_transactions", "Transactions that this node's clients may have pending"),
+    ("witan_window_bytes", "Bytes that this node's clients may have pending"),
     ("witan_validators", "Members of the group"),
     ("witan_quorum", "Votes that the group needs"),
     ("witan_min_quorum", "Fewest members that keep the group running: the quorum, or 1 under primary-backup"),

@@ -3,6 +3,7 @@ use crate::ingress::inbound::tests::{CHAIN, GROUP, peer_verifier, transaction, t
 use crate::runtime::submission::admit;
 use std::sync::mpsc::{TryRecvError, sync_channel};
 use tokio::runtime::{Builder, Runtime};
+use witan_replica::Origin;
 use witan_replica::{Admission, Message};
 use witan_types::{Hash, Signature, SignedTransaction};
 

@@ -33,6 +33,7 @@ struct Leader {
     holds_back: bool,
     /// Whether it waits for a record that never becomes durable.
     for_ever: bool,
+    backlog: Option<Backlog>,
 }
 
 impl Group for Leader {
@@ -70,6 +71,10 @@ impl Group for Leader {
 
     fn holds_back(&self) -> bool {
         self.holds_back
+    }
+
+    fn backlog(&self) -> Option<Backlog> {
+        self.backlog.clone()
     }
 }
 
@@ -243,6 +248,22 @@ fn a_shard_is_published_as_abandoned_as_soon_as_it_is_added() {
 
     let view = looping.shared.view(GROUP).expect("the shard is published");
     assert!(view.status.abandoned.is_some());
+}
+
+#[test]
+fn the_last_report_of_a_closed_replica_does_not_keep_the_window_shut() {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let (own, _events) = network(&runtime, 2, Vec::new());
+    let folder = tempfile::tempdir().unwrap();
+    let (mut looping, _commands, _inbox) = event_loop(&own, folder.path());
+    let mut backlog = Backlog::new(&genesis().parameters, witan_ledger::Limits::default(), 2);
+    backlog.is_cut_off = true;
+    add(&mut looping, GROUP, Leader { backlog: Some(backlog), ..Leader::default() }, Effects::default());
+    let window = looping.shared.window.clone();
+    looping.report_backlog(GROUP);
+    assert_eq!(window.lock().limit(GROUP).unwrap().count, 0);
+    looping.close_group(GROUP, std::sync::mpsc::channel().0);
+    assert_ne!(window.lock().limit(GROUP).unwrap().count, 0);
 }
 
 /// A signed execution result of one block.

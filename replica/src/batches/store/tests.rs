@@ -89,7 +89,7 @@ fn a_batch_that_arrives_after_its_block_uses_no_quota() {
     let mut batches = BatchStore::default();
     batches.executed(4, name(1).digest, EXPIRY_MS);
     let (_, number) = hold(&mut batches, 1, 1);
-    assert_eq!(batches.overdue(NOW).count(), 0);
+    assert_eq!(batches.overdue(NOW, None).count(), 0);
     assert_eq!(batches.forget(4, 0), [number]);
     assert!(batches.bytes.values().all(|bytes| *bytes == 0));
 }
@@ -211,13 +211,13 @@ fn a_long_pending_batch_becomes_overdue_and_then_counts_as_sent() {
     let (carried, _) = hold(&mut batches, 0, 2);
     batches.executed(1, carried.digest, EXPIRY_MS);
     let later = Tick(Duration::from_secs(3));
-    let overdue: Vec<BatchName> = batches.overdue(NOW).map(|entry| entry.name).collect();
+    let overdue: Vec<BatchName> = batches.overdue(NOW, None).map(|entry| entry.name).collect();
     assert_eq!(overdue, [name(1)]);
-    batches.overdue(NOW).for_each(|entry| entry.sent(later, later.0));
-    assert_eq!(batches.overdue(NOW).count(), 0);
+    batches.overdue(NOW, None).for_each(|entry| entry.sent(later, later.0));
+    assert_eq!(batches.overdue(NOW, None).count(), 0);
     let waits = [1, 2].map(|_| {
-        batches.overdue(Tick(Duration::MAX)).for_each(|entry| entry.sent(NOW, later.0));
-        (0..).find(|second| batches.overdue(Tick(NOW.0 + Duration::from_secs(*second))).count() > 0)
+        batches.overdue(Tick(Duration::MAX), None).for_each(|entry| entry.sent(NOW, later.0));
+        (0..).find(|second| batches.overdue(Tick(NOW.0 + Duration::from_secs(*second)), None).count() > 0)
     });
     assert_eq!(waits, [Some(9), Some(9)], "further retransmissions wait four times as long");
 }
@@ -238,9 +238,23 @@ fn an_obsolete_batch_is_set_aside_and_frees_its_authors_quota() {
     assert_eq!(ready(&batches), [other]);
     assert_eq!(batches.bytes[&Quota::Author(ValidatorIndex(1))], both - charge_of(&spent));
     assert!(batches.transactions(&spent.digest).is_some(), "a leader that can't know may name it");
-    assert_eq!(batches.overdue(NOW).map(|entry| entry.name).collect::<Vec<_>>(), [other]);
+    assert_eq!(batches.overdue(NOW, None).map(|entry| entry.name).collect::<Vec<_>>(), [other]);
     // The quota is released only once, whatever happens to the batch next.
     batches.executed(5, spent.digest, EXPIRY_MS);
     batches.executed(6, other.digest, EXPIRY_MS);
     assert_eq!((batches.bytes[&Quota::Author(ValidatorIndex(1))], batches.bytes[&Quota::Spent]), (0, 0));
+}
+
+#[test]
+fn a_batch_behind_its_authors_progress_is_not_overdue_unless_it_may_be_withheld() {
+    let mut batches = BatchStore::default();
+    let [first, certified, uncertified] = [1, 2, 3].map(|salt| hold(&mut batches, 0, salt).0);
+    batches.certified(NOW, held(certified), 0);
+    batches.executed(1, first.digest, EXPIRY_MS);
+    batches.on_heartbeat(&Parameters::default());
+    assert_eq!(batches.overdue(NOW, None).map(|it| it.name).collect::<Vec<_>>(), [uncertified]);
+    assert_eq!(batches.overdue(NOW, Some(ValidatorIndex(0))).count(), 0);
+    assert_eq!(batches.overdue(Tick(Duration::from_secs(12)), None).count(), 2, "the wait is bounded");
+    batches.on_heartbeat(&Parameters::default());
+    assert_eq!(batches.overdue(NOW, None).count(), 2, "the progress has ended");
 }

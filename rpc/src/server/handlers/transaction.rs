@@ -1,6 +1,6 @@
 //! Transactions: decoded and judged by form here, by meaning in the backend.
 
-use super::{Handle, HandleFrom, Origin, Service, write_as};
+use super::{Handle, HandleFrom, Origin, Service, authorize, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
@@ -64,6 +64,11 @@ impl HandleFrom for SubmitTransaction {
 }
 
 impl HandleFrom for SubmitBatch {
+    fn precheck(service: &Service, origin: &Origin, params: &str) -> Result<(), RpcError> {
+        authorize(&SubmitBatch { txs: Vec::new(), encoding: None }, &origin.grant)?;
+        service.backend.check_batch_from(origin.source.address(), params.len())
+    }
+
     async fn handle_from(self, service: &Service, origin: Origin) -> Result<view::BatchAnswer, RpcError> {
         let limit = service.config.max_batch;
         if self.txs.len() > limit as usize {

@@ -262,7 +262,7 @@ impl World {
     }
 
     /// Returns a group's leader according to the validator with the highest view among those that know one.
-    fn leader(&self, group: GroupId) -> Option<usize> {
+    pub(crate) fn leader(&self, group: GroupId) -> Option<usize> {
         let statuses = (0..self.scenario.nodes).filter_map(|at| self.nodes.status(at, group));
         let led = statuses.filter_map(|it| {
             Some(((it.epoch.epoch, it.consensus.as_ref()?.view), self.identities.leader_in(&it)?))

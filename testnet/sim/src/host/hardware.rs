@@ -172,8 +172,8 @@ impl Costs {
                 Some(Work { ns: self.message + transactions(packet.bytes.len()), is_urgent: false })
             }
             NodeEvent::Message(_) => Some(Work { ns: self.message, is_urgent: true }),
-            NodeEvent::Replica(_, ReplicaEvent::Load(list)) => {
-                Some(Work { ns: self.transaction * list.len() as u64, is_urgent: false })
+            NodeEvent::Replica(_, ReplicaEvent::LoadVerified { count, .. }) => {
+                Some(Work { ns: self.transaction * count, is_urgent: false })
             }
             NodeEvent::Replica(..)
             | NodeEvent::PeerChanged(_)

@@ -61,7 +61,7 @@ impl World {
         list.retain(|it| it.transaction.expires_at_ms > self.queue.wall_ms());
         let hosts = self.nodes.hosts_of(group);
         if let Some(at) = self.random.pick(&hosts).filter(|_| !list.is_empty()) {
-            self.schedule_replica(FORWARD_US, at, group, ReplicaEvent::Load(list));
+            self.schedule_replica(FORWARD_US, at, group, ReplicaEvent::Forwarded(list));
         }
     }
 

@@ -1,5 +1,6 @@
 //! The simulated host: it starts a node's process, opens its replicas and performs their actions.
 
+mod admission;
 pub(crate) mod disk;
 pub(crate) mod following;
 pub(crate) mod hardware;
@@ -55,6 +56,8 @@ impl World {
             rewinds,
             sync: None,
             ingress: Default::default(),
+            window: Default::default(),
+            unverified: Default::default(),
         });
         let known = self.directory_of(at);
         if self.scenario.recovers() {
@@ -209,7 +212,9 @@ impl World {
             Action::Discard => self.begin_rewind(at, group, None),
             Action::Forward(list) if self.scenario.recovers() => self.forward(group, list),
             // The node has yet to open a new shard.
-            Action::Forward(list) => list.into_iter().for_each(|tx| self.submit_to_owner(tx)),
+            Action::Forward(list) => {
+                list.into_iter().for_each(|tx| self.send_to_owner(tx, ReplicaEvent::Rerouted))
+            }
             Action::Reported(report) => {
                 self.trace.event(
                     self.queue.now_us(),
@@ -412,6 +417,9 @@ impl World {
 
     /// Feeds a client notification to the checkers. A commit notification acknowledges the block's transactions.
     fn notify(&mut self, at: usize, group: GroupId, notice: &Notice) {
+        if matches!(notice, Notice::Committed(_)) {
+            self.report_backlog(at, group);
+        }
         if !self.attackers.is_honest(at) {
             return;
         }
@@ -448,6 +456,8 @@ impl World {
             }
             self.checks.locking.committed(commit);
             self.plan.overload.committed(commit);
+            let was_accepted = self.plan.surge.committed(self.queue.now_us(), commit);
+            self.record_group_result(group, was_accepted);
             let stalled = self.faults.stalled();
             self.plan.stall.committed(commit, stalled);
             for receipt in &commit.receipts {

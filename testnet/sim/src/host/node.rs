@@ -1,5 +1,6 @@
 //! The state of a simulated node: one process on one machine, and the groups that it hosts.
 
+use super::admission::Admitted;
 use super::disk::Disk;
 use super::ingress::Ingress;
 use super::ledger_writer::LedgerWriter;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use witan_ledger::Directory;
 use witan_ledger::snapshot::Part;
 use witan_replica::host::Host;
+use witan_replica::window::Window;
 use witan_replica::{Group, GroupStatus, MessageVerifier, Now, Timer};
 use witan_types::{GroupId, Height};
 
@@ -49,6 +51,9 @@ pub(crate) struct Process {
     /// Present in runs with pruning or recoveries.
     pub(crate) sync: Option<SyncProcess>,
     pub(crate) ingress: Ingress,
+    pub(crate) window: Window,
+    /// The bulk requests that wait for CPU time, by ID.
+    pub(crate) unverified: BTreeMap<u64, Admitted>,
 }
 
 /// One group on one node: the state that survives crashes.

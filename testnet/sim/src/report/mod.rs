@@ -9,6 +9,7 @@ use crate::faults::crash_points::{Crashed, Step};
 use crate::faults::timetable::Course;
 use crate::workload::overload::OverloadReport;
 use crate::workload::prediction::{Prediction, Work};
+use crate::workload::surge::SurgeReport;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -132,6 +133,9 @@ pub struct Report {
     /// The measurements of a run under overload.
     #[serde(skip)]
     pub overload: OverloadReport,
+    /// The measurements of a surge.
+    #[serde(skip)]
+    pub surge: SurgeReport,
 }
 
 /// Counts of the completed epoch changes of all groups, and of the faults that concern them. One change may be of

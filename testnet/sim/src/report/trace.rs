@@ -97,6 +97,7 @@ impl TraceEvent {
             TraceEvent::Timer(Timer::LookAhead) => ([1, 8, 0], &[]),
             TraceEvent::Timer(Timer::Pause) => ([1, 9, 0], &[]),
             TraceEvent::Timer(Timer::Shares) => ([1, 10, 0], &[]),
+            TraceEvent::Timer(Timer::Remind) => ([1, 11, 0], &[]),
             TraceEvent::RecordsDurable(seq) => ([2, *seq, 0], &[]),
             TraceEvent::BatchesDurable(number) => ([3, *number, 0], &[]),
             TraceEvent::LedgerWritten(seq) => ([4, *seq, 0], &[]),

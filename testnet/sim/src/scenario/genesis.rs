@@ -7,6 +7,7 @@ use super::{GENESIS_MS, Scenario};
 use crate::checkers::MEMPOOL;
 use crate::host::hardware::Machines;
 use crate::workload::flood;
+use crate::workload::surge::Surge;
 use witan_ledger::{Limits, first_owner, slot_of};
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{Account, Genesis, GroupId, Hash, Key, NodeId, SecretKey, sha256};
@@ -93,6 +94,9 @@ impl Scenario {
                 ..Parameters::default()
             };
         }
+        if let Plan::Surge(_) = *self.inner_plan() {
+            return Surge::parameters();
+        }
         let block_time_ms = match self.seed % 3 {
             0 => 0,
             1 => 20,
@@ -121,13 +125,14 @@ impl Scenario {
                 Limits { max_per_signer: usize::MAX, ..Limits::default() }
             }
             Plan::Flood(flood) => flood.mempool(),
+            Plan::Surge(_) => Limits::default(),
             _ => MEMPOOL,
         }
     }
 
     /// Returns the ranges of the random delays.
     pub(crate) fn delays(&self) -> Delays {
-        if let Plan::Prospect(_) | Plan::Overload(_) = *self.inner_plan() {
+        if let Plan::Prospect(_) | Plan::Overload(_) | Plan::Surge(_) = *self.inner_plan() {
             Delays::REALISTIC
         } else {
             self.shape().map_or(Delays::WIDE, Shape::delays)

@@ -223,7 +223,7 @@ impl Scenario {
         let is_plain = !is_planted && self.disks == Disks::Honest && self.relays == Relays::Patient;
         match *self.inner_plan() {
             Plan::CrashInPipeline(_) => 1,
-            Plan::Prospect(_) | Plan::Overload(_) => MIN_BATCH_BYTES,
+            Plan::Prospect(_) | Plan::Overload(_) | Plan::Surge(_) => MIN_BATCH_BYTES,
             _ if is_plain && self.seed.is_multiple_of(2) => 1,
             _ => MIN_BATCH_BYTES,
         }

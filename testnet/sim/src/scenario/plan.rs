@@ -14,6 +14,7 @@ use crate::workload::operators;
 use crate::workload::overload::{self, Overload};
 use crate::workload::prediction::Prospect;
 use crate::workload::reads;
+use crate::workload::surge::{self, Surge};
 use crate::world::queue::EventQueue;
 use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
@@ -97,6 +98,8 @@ pub enum Plan {
     Signers(Box<Plan>),
     /// A plan on a network of a drawn shape. See [`Scenario::of_any_shape`](crate::Scenario::of_any_shape).
     Shaped(Box<Shape>, Box<Plan>),
+    /// Clients offer a single shard several times its capacity, and nodes must accept only what they can commit.
+    Surge(Surge),
 }
 
 impl Plan {
@@ -256,6 +259,7 @@ impl World {
                 self.queue.begin_timetable(&timetable);
             }
             Plan::Overload(_) => self.queue.schedule(overload::DISTURBS_AT, SimEvent::PlanStep),
+            Plan::Surge(_) => self.queue.schedule(surge::BEGINS_AT, SimEvent::PlanStep),
             Plan::Prospect(prospect) => self.queue.begin_prediction(prospect.lasts),
             Plan::Flood(_) => {
                 self.queue.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
@@ -281,6 +285,7 @@ impl World {
             Plan::Prospect(_) => self.begin_to_measure(),
             Plan::Overload(overload) => self.disturb(overload),
             Plan::Flood(flood) => self.flood_step(flood),
+            Plan::Surge(surge) => self.surge_step(surge),
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::StopCoordinator { .. } => {
                 (self.tally.crossings, self.load.clients.is_three_phase) =

@@ -30,7 +30,7 @@ pub struct Flood {
     pub cost: FloodCost,
     /// Whether every transaction has a new signer.
     pub new_signers: bool,
-    /// Whether the flood is larger than a mempool.
+    /// Whether the flood is larger than a mempool. It then arrives as if another node had forwarded it.
     pub fills_mempool: bool,
 }
 
@@ -87,8 +87,10 @@ impl World {
             let all: Vec<_> =
                 numbers.map(|number| self.flood_transaction(signer(number), flood.ops(number))).collect();
             self.checks.of(GROUP).fairness.flooded(all.len());
+            // The admission window could stop the node's own clients before the mempool is full.
+            let event = if flood.fills_mempool { ReplicaEvent::Forwarded } else { ReplicaEvent::Load };
             for request in all.chunks(REQUEST) {
-                self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(request.to_vec()));
+                self.schedule_replica(0, at, GROUP, event(request.to_vec()));
             }
             (1..=PUTS).for_each(|put| self.queue.schedule(put * PUT_EVERY, SimEvent::PlanStep));
         } else {

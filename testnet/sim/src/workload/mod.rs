@@ -13,3 +13,4 @@ pub(crate) mod prediction;
 pub(crate) mod reads;
 mod reshaping;
 pub(crate) mod shards;
+pub(crate) mod surge;

@@ -247,6 +247,20 @@ impl World {
         self.schedule_replica(0, at, group, ReplicaEvent::Load(list));
     }
 
+    /// In a closed loop, repeats a submission that the admission window has refused.
+    pub(crate) fn retry_load(
+        &mut self,
+        after: Duration,
+        at: usize,
+        group: GroupId,
+        list: Vec<IdentifiedTransaction>,
+    ) {
+        let is_closed = self.scenario.prospect().is_some_and(|it| !matches!(it.offered, Offered::Rate(_)));
+        if is_closed && !self.progress.is_healed() {
+            self.schedule_replica(micros(after), at, group, ReplicaEvent::Load(list));
+        }
+    }
+
     /// Records a commit notification and, in a closed loop, replaces each completed submission.
     pub(crate) fn meter_commit(&mut self, at: usize, commit: &BlockCommit) {
         let Some(offered) = self.scenario.prospect().map(|prospect| prospect.offered) else { return };

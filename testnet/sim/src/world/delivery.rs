@@ -90,9 +90,12 @@ impl World {
             ReplicaEvent::Answer { id, cut, clock_ms } => self.on_answer(at, id, *cut, clock_ms),
             ReplicaEvent::Reshard => self.reshard(at),
             ReplicaEvent::Rewinding { was_idle } => self.continue_rewind(at, group, was_idle),
-            ReplicaEvent::Load(list) => self.admit(at, group, list),
-            ReplicaEvent::Submit(_) if self.crash_point(at, Step::Asked) => {}
-            ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction),
+            ReplicaEvent::Load(list) => self.begin_load(at, group, list),
+            ReplicaEvent::LoadVerified { id, .. } => self.finish_load(at, group, id),
+            ReplicaEvent::Forwarded(list) => drop(self.admit(at, group, Origin::Local, list)),
+            ReplicaEvent::Submit(_) | ReplicaEvent::Rerouted(_) if self.crash_point(at, Step::Asked) => {}
+            ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction, false),
+            ReplicaEvent::Rerouted(transaction) => self.submit(at, group, transaction, true),
         }
     }
 
@@ -180,17 +183,14 @@ impl World {
         }
     }
 
-    fn admit(&mut self, at: usize, group: GroupId, list: Vec<IdentifiedTransaction>) {
-        let list = list.into_iter().map(|transaction| (Origin::Local, transaction)).collect();
-        for admission in self.with_host(at, |host, now| host.submit(now, group, list)).unwrap_or_default() {
-            self.trace.admission(&admission);
-        }
-    }
-
-    fn submit(&mut self, at: usize, group: GroupId, transaction: IdentifiedTransaction) {
+    fn submit(&mut self, at: usize, group: GroupId, transaction: IdentifiedTransaction, is_rerouted: bool) {
         let id = transaction.id();
         self.trace.event_in(self.queue.now_us(), at, group, TraceEvent::Client(id));
-        self.admit(at, group, vec![transaction.clone()]);
+        if is_rerouted {
+            self.admit(at, group, Origin::Local, vec![transaction.clone()]);
+        } else {
+            self.submit_as_client(at, group, vec![transaction.clone()]);
+        }
         let waits = self.nodes.node(at).process.as_ref().is_some_and(|process| process.host.is_pending(&id));
         let liveness = self.checks.of(group).liveness.as_ref();
         // Retry if the transaction was not admitted, for example because the mempool is full.

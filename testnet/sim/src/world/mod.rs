@@ -42,6 +42,7 @@ use crate::workload::operators::SimOperators;
 use crate::workload::overload::OverloadWatch;
 use crate::workload::prediction::{LoadMeter, Prediction};
 use crate::workload::reads::ReadWorkload;
+use crate::workload::surge::SurgeWatch;
 use identities::Identities;
 use progress::Progress;
 use queue::EventQueue;
@@ -130,6 +131,15 @@ pub(crate) enum ReplicaEvent {
     },
     /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
+    /// The `count` admitted transactions of a bulk submission are verified.
+    LoadVerified {
+        id: u64,
+        count: u64,
+    },
+    /// Transactions from a node that does not host their group. They bypass the admission window.
+    Forwarded(Vec<IdentifiedTransaction>),
+    /// Like `Submit`, for a transaction that a node has already accepted. It bypasses the admission window.
+    Rerouted(IdentifiedTransaction),
     /// The host has ended a read, at this time of its clock.
     Answer {
         id: u64,
@@ -290,6 +300,7 @@ pub(crate) struct PlanState {
     pub(crate) course: Course,
     pub(crate) meter: LoadMeter,
     pub(crate) overload: OverloadWatch,
+    pub(crate) surge: SurgeWatch,
     /// The result of a prediction run.
     pub(crate) prediction: Option<Prediction>,
     pub(crate) counts: bool,
@@ -553,10 +564,10 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let drawn_ms = random.below(2 * error_ms).cast_signed() - error_ms.cast_signed();
     Node {
         incarnation: 0,
-        // Timetables and runs on modelled hardware have no baseline clock error; only explicit faults skew their clocks.
+        // Timetables and runs that measure have no baseline clock error; only explicit faults skew their clocks.
         skew_ms: if matches!(
             *scenario.inner_plan(),
-            Plan::Timetable(_) | Plan::Prospect(_) | Plan::Overload(_)
+            Plan::Timetable(_) | Plan::Prospect(_) | Plan::Overload(_) | Plan::Surge(_)
         ) {
             0
         } else {

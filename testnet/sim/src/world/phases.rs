@@ -93,11 +93,19 @@ impl World {
 
     /// Submits a transaction to one or two hosts of its group.
     pub(crate) fn submit_to_owner(&mut self, transaction: IdentifiedTransaction) {
+        self.send_to_owner(transaction, ReplicaEvent::Submit);
+    }
+
+    pub(crate) fn send_to_owner(
+        &mut self,
+        transaction: IdentifiedTransaction,
+        event: fn(IdentifiedTransaction) -> ReplicaEvent,
+    ) {
         let group = self.group_of(&transaction);
         let hosts = self.nodes.hosts_of(group);
         for _ in 0..=u64::from(self.random.chance(20)) {
             let Some(at) = hosts.get(self.random.index(hosts.len())).copied() else { return };
-            self.schedule_replica(500, at, group, ReplicaEvent::Submit(transaction.clone()));
+            self.schedule_replica(500, at, group, event(transaction.clone()));
         }
     }
 

@@ -232,6 +232,7 @@ impl World {
             prediction: self.plan.prediction,
             work: self.plan.meter.measured,
             overload: self.plan.overload.report,
+            surge: self.plan.surge.report,
         }
     }
 }

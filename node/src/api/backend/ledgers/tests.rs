@@ -12,7 +12,7 @@ use witan_storage::{Options, Storage};
 use witan_types::{Account, Op, Transaction};
 
 /// Ledgers at block 0, without an event loop.
-fn ledgers(storage: &Storage, topology: Topology, remote: Arc<RemoteGroups>) -> Ledgers {
+pub(crate) fn ledgers(storage: &Storage, topology: Topology, stage: &Stage) -> Ledgers {
     let genesis = genesis();
     storage.set_identity(genesis.chain()).unwrap();
     for group in &genesis.groups {
@@ -25,9 +25,9 @@ fn ledgers(storage: &Storage, topology: Topology, remote: Arc<RemoteGroups>) -> 
         chain: genesis.chain(),
         genesis,
         incarnation: None,
-        shared: Arc::new(Shared::new()),
+        shared: Arc::clone(&stage.shared),
         stores: Stores::new(storage, topology),
-        remote,
+        remote: Arc::clone(&stage.elsewhere),
         expensive: ExpensiveReads::new(),
         commands: std::sync::mpsc::sync_channel(0).0,
         awaited_seals: Mutex::default(),
@@ -38,7 +38,7 @@ fn ledgers(storage: &Storage, topology: Topology, remote: Arc<RemoteGroups>) -> 
 fn locks_simulations_and_unknown_transactions_are_never_older_than_a_forwarded_read() {
     let (folder, (stage, topology)) = (tempfile::tempdir().unwrap(), Stage::hosting());
     let storage = Storage::open(folder.path(), Options::default()).unwrap();
-    let ledgers = Arc::new(ledgers(&storage, topology, Arc::clone(&stage.elsewhere)));
+    let ledgers = Arc::new(ledgers(&storage, topology, &stage));
     let reader = Reader { ledgers: Arc::clone(&ledgers), log: storage.consensus_log() };
     let tracker = Arc::new(Tracker { ledgers: Arc::clone(&ledgers), commands: ledgers.commands.clone() });
     let transaction = Transaction {

@@ -166,10 +166,15 @@ impl Fallback {
         let (id, deadline) = (pooled.id(), Instant::now() + timeout);
         let direct = async {
             if self.ledgers.remote.has(group) {
-                return self.submitter.submit_remote(group, pooled, Wait::Committed, deadline).await;
+                return self
+                    .submitter
+                    .submit_remote(Origin::Local, group, pooled, Wait::Committed, deadline)
+                    .await;
             }
-            let status =
-                self.submitter.submit_to_owner(Origin::Local, pooled, Wait::Committed, deadline).await?;
+            let status = self
+                .submitter
+                .submit_to_owner(Origin::Local.into(), pooled, Wait::Committed, deadline)
+                .await?;
             // The key may have moved to a remote group since `group` was chosen.
             match status.group.filter(|group| self.ledgers.remote.has(*group)) {
                 Some(_) => self.tracker.find_anywhere(id).await.ok_or_else(slot_moving),

@@ -104,6 +104,7 @@ impl Diagnosis {
             max_tx_lifetime_ms: self.ledgers.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
             queues: self.ledgers.shared.backlog().ages(now),
+            backlog_ages: self.ledgers.backlog_ages(),
             space,
             locks: Vec::new(),
             stuck_moves: Vec::new(),

@@ -61,6 +61,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     membership::joiners(situation, &mut found);
     stuck_moves(situation, &mut found);
     node::faults(situation, &mut found);
+    node::old_backlog(situation, &mut found);
     network::foreign_peers(situation, &mut found);
     age::limits(situation.age, &mut found);
     found

@@ -60,6 +60,8 @@ pub(super) struct Situation {
     pub(super) max_tx_lifetime_ms: u64,
     pub(super) disk: DiskFigures,
     pub(super) queues: QueueAges,
+    /// The longest wait of a transaction that this node has accepted, for hosted and remote groups.
+    pub(super) backlog_ages: BTreeMap<GroupId, Duration>,
     pub(super) space: Space,
     /// The locks of cross-shard transactions, oldest first.
     pub(super) locks: Vec<Lock>,

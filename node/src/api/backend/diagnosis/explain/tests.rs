@@ -407,6 +407,24 @@ fn a_slow_disk_is_reported_and_the_node_stays_ready() {
 }
 
 #[test]
+fn an_old_backlog_is_reported_for_any_group_and_leaves_the_node_ready() {
+    let waits = |group: u32, seconds: u64| Situation {
+        backlog_ages: [(GroupId(group), Duration::from_secs(seconds))].into(),
+        ..well()
+    };
+    let (follower, mut slow) = (Situation { is_validator: false, ..waits(2, 11) }, waits(1, 11));
+    slow.parameters.base_timeout_ms *= 2;
+    assert_eq!(health(&follower).warnings[0].reason, "OLD_BACKLOG");
+    let text = "n0 has a backlog for group 1: an accepted transaction has waited 11 s.";
+    check([
+        (waits(1, 10), true, &[], "n0 is healthy"),
+        (slow, true, &[], "n0 is healthy"),
+        (waits(1, 11), true, &["OLD_BACKLOG"], text),
+        (follower, true, &["OLD_BACKLOG"], "n0 has a backlog for group 2"),
+    ]);
+}
+
+#[test]
 fn a_full_mempool_makes_the_node_unready_only_if_it_does_not_drain() {
     let full = |mut situation: Situation, stalled| {
         situation.groups[1].mempool.transactions = 100;

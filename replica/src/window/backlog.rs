@@ -1,0 +1,58 @@
+//! A shard's report to the admission window.
+
+use crate::faults::Mutant;
+use std::time::Duration;
+use witan_ledger::Limits;
+use witan_ledger::mempool::{Load, Loads};
+use witan_types::genesis::Parameters;
+
+/// The time that an admitted transaction should wait, with the default parameters.
+const TARGET_WAIT: Duration = Duration::from_millis(1_500);
+/// The number of blocks that a transaction needs without any backlog.
+const UNLOADED_BLOCKS: u32 = 3;
+/// The lifetime that clients choose by default.
+const USUAL_LIFETIME: Duration = Duration::from_secs(60);
+/// The assumed time for a full block, unless the block time is longer.
+const FULL_BLOCK_MS: u64 = 100;
+
+/// The pending work of one shard on one node, with the limits that follow from its configuration.
+#[derive(Clone, Debug)]
+pub struct Backlog {
+    /// The pending transactions, in batches or not. Parked ones do not count, because they wait for something other than
+    /// capacity.
+    pub pending: Loads,
+    /// The running total of the executed transactions that this node's clients had submitted.
+    pub drained: Load,
+    /// The running total of all executed transactions, as far as this node sees them.
+    pub executed: Load,
+    /// Whether this node has been unable to reach any member for a while. It then admits nothing new.
+    pub is_cut_off: bool,
+    /// The intended time from a transaction's admission until it counts as drained.
+    pub target: Duration,
+    pub(super) burst: Load,
+    pub(super) members: usize,
+    pub(crate) mutant: Mutant,
+}
+
+impl Backlog {
+    /// An empty backlog of a shard with this many members.
+    pub fn new(parameters: &Parameters, mempool: Limits, members: usize) -> Backlog {
+        // Leaves most of a lifetime for failures.
+        let longest_wait = parameters.lifetime(USUAL_LIFETIME) / 4;
+        let unloaded = Duration::from_millis(parameters.block_time_ms).saturating_mul(UNLOADED_BLOCKS);
+        let capacity = |it: Limits| Load { count: it.max_transactions as u64, bytes: it.max_bytes as u64 };
+        let half = capacity(mempool).at_least(capacity(Limits::default())).scaled(1, 2);
+        let in_time = Load { count: 0, bytes: parameters.max_block_bytes }
+            .scaled(longest_wait.as_millis(), parameters.block_time_ms.max(FULL_BLOCK_MS).into());
+        Backlog {
+            pending: Loads::default(),
+            drained: Load::default(),
+            executed: Load::default(),
+            is_cut_off: false,
+            target: parameters.scale(TARGET_WAIT).min(longest_wait).saturating_add(unloaded),
+            burst: Load { bytes: half.bytes.min(in_time.bytes), ..half },
+            members,
+            mutant: Mutant::default(),
+        }
+    }
+}
