@@ -83,7 +83,7 @@ pub use ledger::{
 pub use log::{ConsensusLog, LogBatch};
 pub use options::{
     DEFAULT_CACHE_BYTES, DEFAULT_RESIDENT_KEYS, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options,
-    start_background_threads,
+    start_background_threads, start_flush_thread,
 };
 pub use pending_file::PendingFile;
 pub use restore::StagedLedger;

@@ -122,9 +122,16 @@ fn end_process(error: &StorageError) {
 /// Starts the flush and compaction threads that all instances in this process share. On Linux they inherit the calling
 /// thread's priority. Without this call, they start when an instance opens.
 pub fn start_background_threads() {
+    start_flush_thread();
+    if let Ok(mut threads) = Env::new() {
+        threads.set_background_threads(BACKGROUND_JOBS - 1);
+    }
+}
+
+/// Starts only the flush thread, so that it can inherit another priority than the compaction threads.
+pub fn start_flush_thread() {
     if let Ok(mut threads) = Env::new() {
         threads.set_high_priority_background_threads(1);
-        threads.set_background_threads(BACKGROUND_JOBS - 1);
     }
 }
 
@@ -168,7 +175,7 @@ impl Shape {
     }
 }
 
-/// What a RocksDB instance stores.
+/// The purpose of a RocksDB instance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
     /// The consensus log.

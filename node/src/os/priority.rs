@@ -8,16 +8,20 @@ pub(crate) const USERS: i32 = 5;
 /// The nice value of threads that verify client signatures. At 19, another CPU-bound process would starve them and
 /// stall the node.
 pub(crate) const SIGNATURES: i32 = 10;
-/// The nice value of flush and compaction threads. Nothing waits for them while they keep up, whereas at a higher
+/// The nice value of the flush thread. Ledger writes stop when it falls one buffer behind, so it outranks the verifiers.
+const FLUSHES: i32 = 5;
+/// The nice value of compaction threads. Nothing waits for them while they keep up, whereas at a higher
 /// priority a compaction would delay clients for its whole duration. Each gets half the CPU share of a verifier, so
 /// they still progress under full load.
-const FILES: i32 = 13;
+const COMPACTIONS: i32 = 13;
 
 /// Starts the storage's background threads from a low-priority thread, whose nice value they inherit. Call this before
 /// opening the storage.
 pub(crate) fn start_storage_threads() -> std::io::Result<()> {
     let starter = std::thread::Builder::new().spawn(|| {
-        lower_priority(FILES);
+        lower_priority(FLUSHES);
+        witan_storage::start_flush_thread();
+        lower_priority(COMPACTIONS);
         witan_storage::start_background_threads();
     })?;
     starter.join().map_err(|_| std::io::Error::other("the storage threads did not start"))
