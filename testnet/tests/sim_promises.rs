@@ -82,7 +82,7 @@ fn as_many_attackers_as_the_group_tolerates_violate_no_invariant() {
 }
 
 /// Returns the transactions committed in 14 s of load under these faults, and the blocks of the last four seconds.
-fn under_load(engine: EngineKind, faults: Vec<Timed>) -> (usize, u64) {
+fn under_load(engine: EngineKind, seed: u64, faults: Vec<Timed>) -> (usize, u64) {
     let looks = BTreeSet::from([Duration::from_secs(10), Duration::from_secs(14)]);
     // Idle groups still produce blocks, so the run ends a few blocks after the heal.
     let parameters = Parameters {
@@ -95,7 +95,7 @@ fn under_load(engine: EngineKind, faults: Vec<Timed>) -> (usize, u64) {
     let (file, lasts) = ("no file".into(), Duration::from_secs(14));
     let timetable = Timetable { file, faults, lasts, looks, load, parameters, forks: false };
     let plan = Plan::Timetable(Arc::new(timetable));
-    let report = run(&Scenario::of(2, 4).with(engine).planned(plan)).unwrap();
+    let report = run(&Scenario::of(seed, 4).with(engine).planned(plan)).unwrap();
     assert!(report.violation.is_none() && report.batches >= 100, "{} batches: {report}", report.batches);
     let heights = report.course.samples.iter().map(|sample| sample.standings.first().unwrap().height);
     let heights: Vec<u64> = heights.collect();
@@ -108,8 +108,12 @@ fn an_author_that_withholds_batches_slows_others_only_slightly_and_temporarily()
     for engine in byzantine() {
         let lies = Fault::Byzantine { node: Who::Node(1), behaviour: Attack::WithholdBatches };
         let (at, until) = (Duration::from_secs(2), Duration::from_secs(9));
-        let calm = under_load(engine, Vec::new());
-        let attacked = under_load(engine, vec![Timed { fault: lies, at, until }]);
+        // Arrivals are random, and alone move one run's block count by several percent.
+        let total = |faults: Vec<Timed>| {
+            let runs = [1, 2, 3].map(|seed| under_load(engine, seed, faults.clone()));
+            runs.into_iter().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1))
+        };
+        let (calm, attacked) = (total(Vec::new()), total(vec![Timed { fault: lies, at, until }]));
         println!("{engine}: {calm:?} transactions and blocks, {attacked:?} under attack");
         assert_ne!(attacked, calm, "{engine}: it makes no difference");
         assert!(attacked.0 * 10 >= calm.0 * 9, "{engine}: {attacked:?} under attack, {calm:?} without");
