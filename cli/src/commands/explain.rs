@@ -56,6 +56,9 @@ async fn named_nodes(urls: &[&str], options: &ClientOptions) -> Result<(String, 
             let name = status.name.unwrap_or_else(|| redact_url(url));
             Answer::new(name, true, Some(explanation), None).of_chain(status.chain)
         }
+        Err(limit @ ClientError::Rpc(RpcError::RateLimited { .. })) => {
+            Answer::refused(redact_url(url), reason(&limit))
+        }
         Err(error) => Answer::new(redact_url(url), false, None, Some(reason(&error))),
     };
     let answers: Vec<Answer> = urls.iter().zip(asked).map(answer).collect();
@@ -91,8 +94,14 @@ async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliEr
         let (name, options, error) = (node.name.clone(), options.clone(), network.error_of(&node.name));
         asking.spawn(async move {
             let said = if runs { ask(&url, &options).await } else { Ok(None) };
-            let said = said.map_err(|refusal| format!("{name}: {}", reason(&refusal)));
-            (place, said.map(|said| Answer::new(name, runs, said, error)))
+            let answer = match said {
+                Ok(said) => Ok(Answer::new(name, runs, said, error)),
+                Err(limit @ ClientError::Rpc(RpcError::RateLimited { .. })) => {
+                    Ok(Answer::refused(name, reason(&limit)))
+                }
+                Err(refusal) => Err(format!("{name}: {}", reason(&refusal))),
+            };
+            (place, answer)
         });
     }
     let mut answers = asking.join_all().await;
@@ -107,10 +116,14 @@ async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliEr
     Ok((merge::summary(network.folder(), &groups, &answers), answers))
 }
 
-/// `None` if the node does not respond. A refused token is an error, since it says nothing about the node's health.
+/// `None` if the node does not respond. A refused call is an error, since it says nothing about the node's health.
 async fn ask(url: &str, options: &ClientOptions) -> Result<Option<Explanation>, ClientError> {
     match Client::with_options(url, options)?.explain().await {
-        Err(error @ ClientError::Rpc(RpcError::Unauthorized | RpcError::Forbidden { .. })) => Err(error),
+        Err(
+            error @ ClientError::Rpc(
+                RpcError::Unauthorized | RpcError::Forbidden { .. } | RpcError::RateLimited { .. },
+            ),
+        ) => Err(error),
         answer => Ok(answer.ok()),
     }
 }

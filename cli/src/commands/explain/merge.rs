@@ -46,6 +46,16 @@ impl Answer {
         Answer { name, answers: explanation.is_some(), explanation, runs, error, chain: None }
     }
 
+    /// A node that is up, but at one of its RPC limits.
+    pub(super) fn refused(name: String, why: String) -> Answer {
+        Answer { answers: true, ..Answer::new(name, true, None, Some(why)) }
+    }
+
+    fn refusal(&self) -> Option<String> {
+        let why = self.error.as_ref().filter(|_| self.answers && self.explanation.is_none())?;
+        Some(format!("{} refused the call: {why}.", self.name))
+    }
+
     pub(super) fn of_chain(self, chain: ChainId) -> Answer {
         Answer { chain: Some(chain), ..self }
     }
@@ -85,6 +95,7 @@ pub(super) fn of_named(answers: &[Answer]) -> String {
     let why = |answer: &Answer| answer.error.as_ref().map_or(String::new(), |error| format!(": {error}"));
     let mut sentences: Vec<String> =
         silent.map(|answer| format!("{} did not respond{}.", answer.name, why(answer))).collect();
+    sentences.extend(answers.iter().filter_map(Answer::refusal));
     let mut chains: BTreeMap<ChainId, Vec<Answer>> = BTreeMap::new();
     for answer in answers {
         if let Some(chain) = answer.chain {
@@ -104,6 +115,7 @@ pub(super) fn of_named(answers: &[Answer]) -> String {
 fn of_answering(answers: &[Answer], silent: &[&Answer]) -> Vec<String> {
     let (mut sentences, told) = of_apart(answers);
     sentences.extend(of_findings(answers, silent, &told));
+    sentences.extend(answers.iter().filter_map(Answer::refusal));
     if sentences.is_empty() && silent.is_empty() {
         let names: Vec<&str> = answers.iter().map(|answer| answer.name.as_str()).collect();
         sentences.push(format!("No problems found on {}.", listed(&names)));

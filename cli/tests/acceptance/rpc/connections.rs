@@ -6,6 +6,8 @@ use crate::harness::network::signal;
 use crate::harness::wait::{require, until};
 use crate::node::signals::with_home;
 use nix::sys::signal::Signal;
+use std::io::Write as _;
+use std::net::TcpStream;
 use witan_rpc::Client;
 
 #[test]
@@ -34,5 +36,23 @@ fn idle_connections_keep_out_neither_probes_nor_the_command_line() {
         signal(node.id().unwrap(), Signal::SIGTERM);
         let log = finish(node).await.stderr;
         assert_eq!(log.matches("closed an idle connection").count(), 1, "{log}");
+    });
+}
+
+#[test]
+fn diagnostics_tell_a_node_at_its_limit_from_a_silent_one() {
+    with_home(async |testnet, home| {
+        run(&["config", "set", "rpc.max_connections=1", "--home", text(home), "--json"]).await.json();
+        testnet.run(&["testnet", "start", "n0", "--json"]).await.json();
+        let address = testnet.network.node("n0").unwrap().rpc.replace("http://", "");
+        until("a partial request holds the only connection", async || {
+            let mut held = TcpStream::connect(&address).unwrap();
+            held.write_all(b"POST / HTTP/1.1\r\n").unwrap();
+            let status = testnet.run(&["testnet", "status"]).await;
+            assert!(status.stdout.contains("n0") && !status.stdout.contains("not responding"), "{status:?}");
+            let said = testnet.run(&["explain"]).await;
+            require(said.stdout.contains("n0 refused") && said.stdout.contains("rpc.max_connections"), &said)
+        })
+        .await;
     });
 }

@@ -94,10 +94,12 @@ impl Network {
             _ => None,
         };
         let needs_token = matches!(answer, Some(Err(ClientError::Rpc(RpcError::Unauthorized))));
+        let is_refused =
+            needs_token || matches!(answer, Some(Err(ClientError::Rpc(RpcError::RateLimited { .. }))));
         let status = match answer.transpose() {
             Ok(status) => status,
             Err(_) => {
-                tokio::time::timeout(STATUS_TIMEOUT, protected_status(node, needs_token)).await.ok().flatten()
+                tokio::time::timeout(STATUS_TIMEOUT, protected_status(node, is_refused)).await.ok().flatten()
             }
         };
         NodeReport { name: node.name.clone(), rpc: node.rpc.clone(), pid, status, needs_token }
@@ -156,9 +158,9 @@ impl Network {
     }
 }
 
-/// Asks the admin socket if the RPC port is up, but requires a token or TLS.
-async fn protected_status(node: &NodeEntry, needs_token: bool) -> Option<NodeStatus> {
-    if !needs_token {
+/// Asks the admin socket if the RPC port is up, but has refused the call or requires TLS.
+async fn protected_status(node: &NodeEntry, is_refused: bool) -> Option<NodeStatus> {
+    if !is_refused {
         let config = Document::read(&node.home.join("config.toml"), MAX_CONFIG_BYTES).ok()?;
         let config: toml::Table = config.text().parse().ok()?;
         config.get("rpc")?.get("tls")?.as_str().filter(|path| *path != "off")?;
