@@ -635,7 +635,10 @@ impl<S: Store> Pipeline<S> {
 
     /// Emits the notifications for the ledger writes up to `seq`, which have become readable.
     pub(crate) fn on_written(&mut self, step: &mut Step, seq: WriteSeq) {
-        self.writes.on_written(step, seq, |height| self.cx.ledger.flushed(height));
+        self.writes.on_written(step, seq, |height| {
+            self.cx.ledger.flushed(height);
+            self.pool.on_written(height);
+        });
         if let Some(height) =
             self.writes.last_unsynced().filter(|_| self.cx.mutant.is(PlantedFault::ForgetsAtWritten))
         {

@@ -1,6 +1,7 @@
 //! Pending transactions: admission to the mempool, forwarding to validators, and retry after a deferral.
 
 mod contenders;
+mod drain;
 mod forward;
 mod low_space;
 mod metering;
@@ -12,6 +13,7 @@ use crate::context::{Context, Step};
 use crate::event::{Admission, LowSpace, Now, Recipient, Schedule, Source, Ticket};
 use crate::faults::PlantedFault;
 use crate::window::Backlog;
+use drain::Drain;
 use forward::Forwarder;
 use metering::{Allowance, Metering, meter};
 use parking::UnlockedKeys;
@@ -38,9 +40,7 @@ pub(crate) struct Pool {
     /// The newest protocol version that the root group's members support.
     upgradable: u32,
     low_space: LowSpace,
-    /// The running totals of [`Backlog`].
-    drained: Load,
-    executed: Load,
+    drain: Drain,
 }
 
 /// The result of offering a transaction to the mempool.
@@ -82,8 +82,7 @@ impl Pool {
             contenders,
             upgradable: FIRST_PROTOCOL,
             low_space: LowSpace::default(),
-            drained: Load::default(),
-            executed: Load::default(),
+            drain: Drain::default(),
         }
     }
 
@@ -144,8 +143,9 @@ impl Pool {
     pub(crate) fn backlog<S: Store>(&self, cx: &Context<S>) -> Backlog {
         let mut backlog =
             Backlog::new(cx.ledger.parameters(), self.mempool.limits(), cx.members.nodes().len());
-        (backlog.drained, backlog.executed, backlog.mutant) = (self.drained, self.executed, cx.mutant);
+        backlog.mutant = cx.mutant;
         backlog.pending = self.mempool.loads().clone();
+        self.drain.add_to(&mut backlog);
         backlog.is_cut_off = self.forwarder.is_cut_off(cx.ledger.parameters());
         backlog
     }
@@ -331,6 +331,10 @@ impl Pool {
         self.forwarder.on_heartbeat(cx, step, &self.mempool);
     }
 
+    pub(crate) fn on_written(&mut self, height: Height) {
+        self.drain.on_written(height);
+    }
+
     /// Removes the block's executed and expired transactions, and parks its deferred ones.
     pub(crate) fn on_executed<S: Store>(
         &mut self,
@@ -341,14 +345,14 @@ impl Pool {
         let commit = &executed.commit;
         self.sizes.observe(&commit.changes);
         let expensive_before = self.mempool.expensive_bytes();
-        let pending_before = self.mempool.loads().clients();
+        let pending_before = self.mempool.loads().clone();
         for id in commit.receipts.iter().map(|receipt| &receipt.id).chain(&executed.started) {
             self.forwarder.on_executed(id, &self.mempool);
             self.mempool.remove(id);
             self.metering.forget(id);
         }
-        self.drained = self.drained + (pending_before - self.mempool.loads().clients());
-        self.executed = commit.block.payload.transactions().fold(self.executed, |sum, tx| sum + Load::of(tx));
+        let all = commit.block.payload.transactions().fold(Load::default(), |sum, tx| sum + Load::of(tx));
+        self.drain.on_executed(commit.outcome.height, all, &pending_before, self.mempool.loads());
         let expensive_bytes = expensive_before - self.mempool.expensive_bytes();
         self.keep_deferred(cx, &commit.block, &executed.deferred);
         let misrouted = self.take_misrouted(&cx.ledger, executed);

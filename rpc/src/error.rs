@@ -205,7 +205,7 @@ pub enum RpcError {
         detail: String,
     },
     /// The mempool has no room.
-    #[error("the mempool is full")]
+    #[error("the mempool is full, or does not drain fast enough")]
     MempoolFull {
         /// When to try again, in milliseconds.
         retry_after_ms: u64,
@@ -268,7 +268,7 @@ pub enum RpcError {
         what: String,
     },
     /// Too many requests from this address.
-    #[error("too many requests from this address")]
+    #[error("too many requests from this address, or to this node")]
     RateLimited {
         /// When to try again, in milliseconds.
         retry_after_ms: u64,

@@ -4,15 +4,20 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::support::clock::unix_ms;
 use serde_json::json;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witan_rpc::methods::MAX_WAIT_MS;
 use witan_rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait, WitnessView};
+use witan_testnet::failover::retry_after;
 use witan_types::{SignedTransaction, TxId};
 
 /// How long a transaction may take before the user is told why: several times what a network at work needs.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// How long the node may take to say why.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The shortest pause before a refused transaction is submitted again, whatever the node suggests.
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// With less time left, a retry would likely turn a clear refusal into an unknown outcome.
+const MIN_TIME_LEFT: Duration = Duration::from_secs(1);
 /// The protocol errors of a request that was malformed, unknown or too large.
 const NOT_DISPATCHED: [i32; 5] = [-32700, -32600, -32601, -32602, -32007];
 
@@ -46,15 +51,24 @@ pub(crate) async fn submit(
     }
 }
 
-/// Submits the same bytes again for as long as `timeout` outlasts the waits that a node grants.
+/// Submits the same bytes again while the node has no room, and while `timeout` outlasts the waits that it grants.
 async fn submit_within(
     client: &Client,
     signed: &SignedTransaction,
     wait: Wait,
     timeout: Duration,
 ) -> Result<TxStatusView, ClientError> {
-    let longest = Duration::from_millis(MAX_WAIT_MS);
+    let (started, longest) = (Instant::now(), Duration::from_millis(MAX_WAIT_MS));
     let (mut answer, mut left) = (client.submit(signed, wait, timeout.min(longest)).await, timeout);
+    while let Some(delay) = answer.as_ref().err().and_then(retry_after).map(|it| it.max(MIN_RETRY_DELAY)) {
+        left = timeout.saturating_sub(started.elapsed()).saturating_sub(delay);
+        let lifetime = Duration::from_millis(signed.transaction.expires_at_ms.saturating_sub(unix_ms()));
+        if left.min(lifetime.saturating_sub(delay)) < MIN_TIME_LEFT {
+            break;
+        }
+        tokio::time::sleep(delay).await;
+        answer = client.submit(signed, wait, left.min(longest)).await;
+    }
     while left > longest && matches!(answer, Err(ClientError::Rpc(RpcError::WaitTimeout { .. }))) {
         left -= longest;
         answer = match client.submit(signed, wait, left.min(longest)).await {
@@ -131,6 +145,13 @@ impl<'a> Unfinished<'a> {
 
     fn describe(&self, context: &Context) -> String {
         let id = self.signed.id();
+        if matches!(self.error.rpc(), Some(RpcError::MempoolFull { .. })) {
+            let explain = context.command("explain");
+            return format!(
+                "{}; the transaction was not accepted. Try again later, or run `{explain}`",
+                self.error
+            );
+        }
         let ClientError::Rpc(RpcError::WaitTimeout { status, .. }) = &self.error else {
             let open =
                 if self.is_open() { format!(" (transaction {id} may still commit)") } else { String::new() };

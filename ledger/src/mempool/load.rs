@@ -102,6 +102,11 @@ impl Loads {
         self.by_client.get(&client).copied().unwrap_or_default()
     }
 
+    /// Each client that has a load.
+    pub fn by_client(&self) -> impl Iterator<Item = (IpAddr, Load)> {
+        self.by_client.iter().map(|(client, load)| (*client, *load))
+    }
+
     /// The number of clients with a load, other than this one.
     pub fn clients_beside(&self, client: IpAddr) -> usize {
         self.by_client.len() - usize::from(self.by_client.contains_key(&client))

@@ -277,8 +277,13 @@ impl Backend for NodeBackend {
         self.submitter.submit_and_wait(Origin::Client(client), tx, wait, timeout).await
     }
 
-    fn check_batch_from(&self, client: IpAddr, bytes: usize) -> Result<(), RpcError> {
-        self.submitter.check_batch(client, bytes)
+    fn refuse_batch_from(
+        &self,
+        client: IpAddr,
+        bytes: usize,
+        count: &dyn Fn() -> Option<usize>,
+    ) -> Option<RpcError> {
+        self.submitter.refuse_batch(client, bytes, count)
     }
 
     async fn submit_batch_from(

@@ -98,6 +98,10 @@ fn an_idle_node_takes_a_burst_again_after_an_overload() {
 fn a_burst_is_limited_to_what_slow_blocks_commit_in_time() {
     let parameters = Parameters { block_time_ms: 500, ..Parameters::default() };
     assert_eq!(Shard::new(1, 60_000, &parameters).fill(0, 0), 270, "30 blocks");
+    let parameters = Parameters { block_time_ms: 10_000, base_timeout_ms: 40_000, ..parameters };
+    let mut shard = Shard::new(1, 60_000, &parameters);
+    assert_eq!(shard.fill(0, 0), 20, "a lifetime of 60 s has six blocks of eight");
+    assert_eq!([shard.nodes[0].1.target, Backlog::old_after(&parameters)].map(|it| it.as_secs()), [30, 40]);
 }
 
 #[test]

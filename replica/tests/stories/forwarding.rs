@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, GROUP, client, genesis, key, node};
 use std::time::Duration;
 use witan_consensus::engine::Instance;
 use witan_consensus::pbft::Pbft;
-use witan_replica::{Admission, Message, MessageVerifier};
+use witan_replica::{Admission, Event, Message, MessageVerifier, Origin, Ticket};
 use witan_types::{Committee, EngineKind, Epoch, FaultModel, Op, Scheme, SignedTransaction, Transaction};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -53,6 +53,23 @@ fn a_backlog_that_drains_is_not_sent_again() {
     assert!((1..100).contains(&cluster.status(4).mempool_count), "the backlog outlasts the first timeout");
     assert_eq!(transactions_in(cluster.nodes[4].asked.iter().map(|it| &it.1)), 100);
     assert_eq!(transactions_in(cluster.nodes.iter().flat_map(|it| &it.sent)), 100);
+}
+
+#[test]
+fn a_transaction_counts_as_drained_only_once_it_is_written() {
+    let mut cluster = Cluster::running(4, 0);
+    let counts = |cluster: &Cluster| {
+        let backlog = cluster.nodes[0].replica.as_ref().unwrap().backlog().unwrap();
+        [cluster.status(0).mempool_count as u64, backlog.pending.clients().count, backlog.drained.count]
+    };
+    cluster.nodes[0].ledger_stalls = true;
+    let list = (0..3).map(|salt| (Origin::Client([10, 0, 0, 1].into()), cluster.put(salt).into())).collect();
+    cluster.step(0, Event::SubmitFrom(Ticket(1), list));
+    cluster.run(SECOND);
+    assert_eq!(counts(&cluster), [0, 3, 0]);
+    cluster.on_the_way.push_back((0, Event::Written(u64::MAX)));
+    cluster.deliver();
+    assert_eq!(counts(&cluster), [0, 0, 3]);
 }
 
 fn running(engine: EngineKind) -> Cluster {

@@ -329,12 +329,15 @@ pub trait Backend: Followed {
         self.submit(tx, wait, timeout).await
     }
 
-    /// Checks a `tx_submitBatch` whose parameters have this many bytes, before they are decoded.
-    ///
-    /// # Errors
-    /// [`RpcError::RateLimited`] if the node is overloaded and the client is above its share.
-    fn check_batch_from(&self, _client: IpAddr, _bytes: usize) -> Result<(), RpcError> {
-        Ok(())
+    /// Returns the error for all transactions of a `tx_submitBatch` that is not worth decoding. Its parameters have this
+    /// many bytes, and `count` scans them for the number of transactions, which a malformed request lacks.
+    fn refuse_batch_from(
+        &self,
+        _client: IpAddr,
+        _bytes: usize,
+        _count: &dyn Fn() -> Option<usize>,
+    ) -> Option<RpcError> {
+        None
     }
 
     /// [`Backend::submit_batch`] for the client at this address.

@@ -68,9 +68,9 @@ trait Handle: Method {
 
 /// A method whose handling may depend on who calls.
 trait HandleFrom: Method {
-    /// May refuse a call before its parameters are decoded.
-    fn precheck(_: &Service, _: &Origin, _params: &str) -> Result<(), RpcError> {
-        Ok(())
+    /// May answer a call without decoding its parameters.
+    fn answer_early(_: &Service, _: &Origin, _params: &str) -> Option<impl serde::Serialize> {
+        None::<()>
     }
 
     /// Answers it.
@@ -143,9 +143,10 @@ fn answer<M: HandleFrom + Rule + Send + 'static>(
     params: Option<&str>,
     draft: Draft,
 ) -> BoxFuture<'static, String> {
-    let request = M::precheck(service, &origin, params.unwrap_or_default())
-        .and_then(|()| Arguments::split(params, M::NAMES))
-        .and_then(|arguments| M::read(&arguments));
+    if let Some(answer) = M::answer_early(service, &origin, params.unwrap_or_default()) {
+        return Box::pin(std::future::ready(draft.end(Ok(answer))));
+    }
+    let request = Arguments::split(params, M::NAMES).and_then(|arguments| M::read(&arguments));
     let request = request.and_then(|request| authorize(&request, &origin.grant).map(|()| request));
     let service = Arc::clone(service);
     Box::pin(async move {

@@ -86,8 +86,10 @@ fn a_flood_is_refused_early_while_others_get_through() {
         let rpc = &testnet.network.node("n0").unwrap().rpc;
         until("a large batch is refused before it is decoded", async || {
             flood(testnet).await;
-            let answer = call(rpc, "tx_submitBatch", json!({"txs": ["not hex".repeat(2_000)]})).await;
-            require(answer.body["error"]["data"]["reason"] == "RATE_LIMITED", &answer)
+            let answer = call(rpc, "tx_submitBatch", json!({"txs": vec!["not hex"; 1_000]})).await;
+            let items = answer.body["result"]["items"].as_array().unwrap();
+            assert_eq!(items.len(), 1_000);
+            require(items.iter().all(|it| it["error"]["data"]["reason"] == "MEMPOOL_FULL"), &items[0])
         })
         .await;
 
@@ -122,6 +124,14 @@ fn a_follower_without_validators_refuses_and_later_commits_what_it_accepted() {
         let accepted = accepted.into_inner();
         assert!(!accepted.is_empty());
         testnet.finding(&follower, "OLD_BACKLOG").await;
+
+        let rpc = testnet.network.node(&follower).unwrap().rpc.clone();
+        let said =
+            testnet.run(&["tx", "put", "a", "1", "--rpc", &rpc, "--from", "0", "--expires", "8s"]).await;
+        assert!(
+            said.stderr.contains("Still waiting") && said.stderr.contains("was not accepted"),
+            "{said:?}"
+        );
 
         testnet.network.start("n0").unwrap();
         all_commit(&client, &accepted).await;

@@ -26,10 +26,7 @@ const COUNTERS: &[(&str, &str)] = &[
     ),
     ("witan_peer_misbehaviours_total", "Protocol violations by peers"),
     ("witan_rpc_errors_total", "RPC calls that returned an error"),
-    (
-        "witan_rpc_rate_limited_total",
-        "RPC calls refused by the rate limit or rpc.max_calls, and batches refused undecoded",
-    ),
+    ("witan_rpc_rate_limited_total", "RPC calls refused by the rate limit or rpc.max_calls"),
     ("witan_connection_limit_total", "Connections closed or refused at a connection limit"),
     ("witan_strict_reads_total", "Strict reads that clients requested"),
     (

@@ -248,6 +248,7 @@ fn a_shard_is_published_as_abandoned_as_soon_as_it_is_added() {
 
     let view = looping.shared.view(GROUP).expect("the shard is published");
     assert!(view.status.abandoned.is_some());
+    looping.writers.finish();
 }
 
 #[test]
@@ -264,6 +265,7 @@ fn the_last_report_of_a_closed_replica_does_not_keep_the_window_shut() {
     assert_eq!(window.lock().limit(GROUP).unwrap().count, 0);
     looping.close_group(GROUP, std::sync::mpsc::channel().0);
     assert_ne!(window.lock().limit(GROUP).unwrap().count, 0);
+    looping.writers.finish();
 }
 
 /// A signed execution result of one block.

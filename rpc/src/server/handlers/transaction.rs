@@ -9,6 +9,10 @@ use crate::methods::{
 use crate::parameter::{Parameter as _, TxInput};
 use crate::transaction_json::{signed_from_json, unsigned_from_json};
 use crate::view::{self, BatchItem, PreparedView};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
 use witan_types::{SignedTransaction, TransactionError, Wire, sha256};
@@ -63,10 +67,26 @@ impl HandleFrom for SubmitTransaction {
     }
 }
 
+/// The parameters of `tx_submitBatch`, by name or position, with the transactions skipped.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct UnreadBatch {
+    txs: Vec<IgnoredAny>,
+    #[serde(default, rename = "encoding")]
+    _encoding: IgnoredAny,
+}
+
 impl HandleFrom for SubmitBatch {
-    fn precheck(service: &Service, origin: &Origin, params: &str) -> Result<(), RpcError> {
-        authorize(&SubmitBatch { txs: Vec::new(), encoding: None }, &origin.grant)?;
-        service.backend.check_batch_from(origin.source.address(), params.len())
+    /// Refuses each transaction and not the call, because callers look for `MEMPOOL_FULL` in the items.
+    fn answer_early(service: &Service, origin: &Origin, params: &str) -> Option<impl Serialize> {
+        authorize(&SubmitBatch { txs: Vec::new(), encoding: None }, &origin.grant).ok()?;
+        let count = LazyCell::new(|| {
+            let count = serde_json::from_str::<UnreadBatch>(params).ok()?.txs.len();
+            (count <= service.config.max_batch as usize).then_some(count)
+        });
+        let error = service.backend.refuse_batch_from(origin.source.address(), params.len(), &|| *count)?;
+        let refusal = serde_json::value::to_raw_value(&item(Err(error))).ok()?;
+        Some(BTreeMap::from([("items", vec![refusal; (*count)?])]))
     }
 
     async fn handle_from(self, service: &Service, origin: Origin) -> Result<view::BatchAnswer, RpcError> {

@@ -20,18 +20,24 @@ const SMALL_BATCH_BYTES: usize = 8 * 1024;
 
 impl Submitter {
     /// Refuses a large batch before it is decoded, if no shard would admit new transactions from this client.
-    pub(crate) fn check_batch(&self, client: IpAddr, bytes: usize) -> Result<(), RpcError> {
+    pub(crate) fn refuse_batch(
+        &self,
+        client: IpAddr,
+        bytes: usize,
+        count: &dyn Fn() -> Option<usize>,
+    ) -> Option<RpcError> {
         let directory = self.ledgers.directory();
         if bytes <= SMALL_BATCH_BYTES
             || !self.ledgers.shared.window.lock().is_over_share(client, directory.shards())
         {
-            return Ok(());
+            return None;
         }
-        metrics::counter!("witan_rpc_rate_limited_total").increment(1);
-        // Hex doubles the size.
-        let load = Load { count: 0, bytes: bytes as u64 / 2 }.scaled(1, directory.shards().count() as u128);
-        let hint = directory.shards().map(|shard| self.on_refused(shard, load)).min();
-        hint.map_or(Ok(()), |retry_after_ms| Err(RpcError::RateLimited { retry_after_ms }))
+        // Hex doubles the size. The keys are unread, so each shard is charged an equal part.
+        let (load, shards) =
+            (Load { count: count()? as u64, bytes: bytes as u64 / 2 }, directory.shards().count() as u128);
+        let part = |index| load.scaled(index + 1, shards) - load.scaled(index, shards);
+        let hints = directory.shards().zip(0..).map(|(shard, index)| self.on_refused(shard, part(index)));
+        Some(RpcError::MempoolFull { retry_after_ms: hints.min()? })
     }
 
     /// Passes one transaction through the window.

@@ -5,6 +5,7 @@ use super::super::words::{by_count, listed, seconds};
 use super::{Found, critical, info};
 use std::time::Duration;
 use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
+use witan_replica::window::Backlog;
 
 /// The allowance for message latency, added to the clock drift that genesis permits.
 const CLOCK_NOISE_MS: u64 = 1_000;
@@ -16,8 +17,6 @@ const MIN_SYNCS: usize = 3;
 const HUNG_SYNC: Duration = Duration::from_secs(2);
 /// The wait inside the node from which it counts as overloaded. By default, a view times out after as long.
 const OVERLOADED_AFTER: Duration = Duration::from_secs(1);
-/// The wait beyond which a backlog is reported, with the default parameters.
-const OLD_BACKLOG_AFTER: Duration = Duration::from_secs(10);
 /// The time without a block after which a full mempool makes the node not ready.
 const FULL_FOR: Duration = Duration::from_secs(5);
 
@@ -290,7 +289,7 @@ pub(super) fn overloaded(situation: &Situation, found: &mut Vec<Found>) {
 
 /// Reports accepted transactions that are not executed. The node stays ready, because the cause may lie elsewhere.
 pub(super) fn old_backlog(situation: &Situation, found: &mut Vec<Found>) {
-    let (me, limit) = (situation.node.as_str(), situation.parameters.scale(OLD_BACKLOG_AFTER));
+    let (me, limit) = (situation.node.as_str(), Backlog::old_after(&situation.parameters));
     for (group, age) in situation.backlog_ages.iter().filter(|(_, age)| **age > limit) {
         let age = seconds(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let text = format!("{me} has a backlog for group {group}: an accepted transaction has waited {age}.");
