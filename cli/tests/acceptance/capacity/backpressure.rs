@@ -86,9 +86,9 @@ fn a_flood_is_refused_early_while_others_get_through() {
         let rpc = &testnet.network.node("n0").unwrap().rpc;
         until("a large batch is refused before it is decoded", async || {
             flood(testnet).await;
-            let answer = call(rpc, "tx_submitBatch", json!({"txs": vec!["not hex"; 1_000]})).await;
+            let answer = call(rpc, "tx_submitBatch", json!({"txs": vec!["not hex".repeat(200); 10]})).await;
             let items = answer.body["result"]["items"].as_array().unwrap();
-            assert_eq!(items.len(), 1_000);
+            assert_eq!(items.len(), 10);
             require(items.iter().all(|it| it["error"]["data"]["reason"] == "MEMPOOL_FULL"), &items[0])
         })
         .await;

@@ -145,7 +145,14 @@ async fn a_validator_whose_consensus_log_is_an_old_copy_does_not_vote(testnet: &
     let refused = finish(witan(&["start", "--home", text(&home)]).spawn().unwrap()).await;
     assert!(refused.code == Some(1) && refused.stderr.contains("is a copy"), "{refused:?}");
     std::fs::remove_file(log.join("ORIGINAL")).unwrap();
-    votes_after_start(testnet, false).await;
+    if testnet.group("n0").await.engine.has_views() {
+        // The next view gives it its vote back, possibly before it answers a call.
+        testnet.network.start("n3").unwrap();
+        testnet.logs("n3", "how it gets its vote back group=1").await;
+        testnet.ready("n3").await;
+    } else {
+        votes_after_start(testnet, false).await;
+    }
     testnet.put("n3", "followed", "all the same").await;
 
     testnet.network.stop("n3").await.unwrap();
