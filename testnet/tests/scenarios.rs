@@ -78,7 +78,8 @@ fn the_outage_of_a_coordinator_blocks_only_two_phase_commit() {
     let note = Script::open(&path).unwrap().simulate().unwrap().timeline.pop().unwrap().text;
     let seconds: Vec<u64> =
         note.split(' ').filter_map(|word| word.parse().ok()).map(|ms: u64| ms / 1_000).collect();
-    assert!(matches!(seconds[..], [two_phase, 10] if two_phase >= 20), "{note}");
+    // The appeal is sent after 10 s. Its verdict, from a root group that has lost two members, takes up to 2 s more.
+    assert!(matches!(seconds[..], [20.., 10..=12]), "{note}");
 }
 
 /// A gallery file with some text replaced, so that its expectation is wrong.
