@@ -33,7 +33,7 @@ engines=hotstuff,pbft,raft,paxos,primary-backup
 measure "$witan" bench -e $engines --tolerate 1 --for 5s --warm-up 3s
 measure "$witan" bench -e $engines --tolerate 1 --for 5s --warm-up 1s --rate 100
 measure "$witan" bench --keys 1000000 --for 120s
-measure "$witan" bench --overload 3,10 --for 10s
+measure python3 "$root/bench/overload.py" "$witan" --for 10
 measure python3 "$root/bench/scale.py" "$witan" --validators 4 16 64 --shards 1 4 --for 5
 measure "$examples/snapshot_speed" "$witan" 1000000
 measure "$examples/move_speed" "$witan" 100000
