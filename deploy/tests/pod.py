@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import re
+import select
 import shutil
 import socket
 import subprocess
@@ -96,7 +97,10 @@ def create_volumes():
 def check_probes(pod):
     clients = [pod.connection(source, "rpc") for source in CLIENTS for _ in range(100)]
     answers = [get(client, "/livez") for client in clients]
-    assert answers[0] and not answers[-1], "the clients have used up the RPC port"
+    assert all(answers), "a health check on the RPC port fails"
+    # At its limit, the node closes either the new connection or an idle one.
+    closed = [client for client in clients if not client.sock or select.select([client.sock], [], [], 0)[0]]
+    assert closed, "the clients have used up the RPC port"
     idle = [socket.create_connection((ADDRESS, pod.ports["metrics"]), DEADLINE) for _ in range(100)]
     for kind in ["startup", "liveness", "readiness"]:
         assert pod.probe(kind), f"the {kind} probe fails"
