@@ -79,7 +79,7 @@ fn the_outage_of_a_coordinator_blocks_only_two_phase_commit() {
     let seconds: Vec<u64> =
         note.split(' ').filter_map(|word| word.parse().ok()).map(|ms: u64| ms / 1_000).collect();
     // The appeal is sent after 10 s. Its verdict, from a root group that has lost two members, takes up to 2 s more.
-    assert!(matches!(seconds[..], [20.., 10..=12]), "{note}");
+    assert!(matches!(seconds[..], [two_phase, 10..=12] if two_phase >= 20), "{note}");
 }
 
 /// A gallery file with some text replaced, so that its expectation is wrong.
