@@ -31,7 +31,7 @@ fn is_blank(message: &Message) -> bool {
 }
 
 impl Pbft {
-    /// What the remote signer must sign for this member's `message`. Returns `None` if no signature is missing.
+    /// The statement that the remote signer must sign for this member's `message`, or `None` if no signature is missing.
     fn blank(&self, message: &Message) -> Option<(StatementId, Unsigned)> {
         let instance = &self.setup.instance;
         let (kind, view, height, bytes) = match Some(message).filter(|message| is_blank(message))? {
