@@ -146,7 +146,9 @@ fn a_mutant_that_executes_past_the_closing_block_is_caught() {
 #[test]
 fn a_mutant_that_counts_retired_keys_is_caught() {
     let mutant = |seed| Scenario { replica_fault: Some(PlantedFault::CountsRetiredKeys), ..epochs(seed) };
-    assert_caught(mutant, Promise::ValidSeals, "does not verify");
+    // In many runs, the retired member's own signature is caught before a seal counts it.
+    let mut violations = (1..=40).filter_map(|seed| run(&mutant(seed)).unwrap().violation);
+    assert!(violations.any(|it| it.promise == Promise::ValidSeals && it.what.contains("does not verify")));
 }
 
 #[test]
