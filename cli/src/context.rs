@@ -45,7 +45,7 @@ pub(crate) struct Global {
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_CA_FILE", hide_env_values = true)]
     #[arg(help_heading = CONNECTION)]
     pub(crate) rpc_ca: Option<PathBuf>,
-    /// Directory that holds local networks
+    /// Directory that holds local networks; the default is also sought in parent directories
     #[arg(long, global = true, default_value = DEFAULT_DIR, env = "WITAN_DIR", hide_env_values = true)]
     #[arg(help_heading = CONNECTION)]
     pub(crate) dir: PathBuf,
