@@ -1,9 +1,10 @@
 // Bytes, their hex, and SHA-256.
 
 import { sha256 as digest } from "@noble/hashes/sha2.js";
-import { bytesToHex, hexToBytes, isBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes, isBytes as isUint8Array } from "@noble/hashes/utils.js";
 
-export { isBytes };
+/** Has its own type, because older versions of TypeScript cannot read the declarations of the dependency. */
+export const isBytes: (value: unknown) => value is Uint8Array = isUint8Array;
 
 /** Bytes that someone else owns: never changed here. */
 export type Bytes = Uint8Array;
@@ -23,13 +24,21 @@ export function fromHex(text: string, what = "value"): Bytes {
   return hexToBytes(text.slice(2));
 }
 
-/** Exactly `length` bytes, given as such or as `0x` hex. */
+/** A copy of exactly `length` bytes, given as such or as `0x` hex. */
 export function fixedBytes(value: Bytes | string, length: number, what: string): Bytes {
   const bytes = typeof value === "string" ? fromHex(value, what) : value;
   if (!isBytes(bytes) || bytes.length !== length) {
     throw new TypeError(`${what}: expected ${length} bytes, got ${shown(value)}`);
   }
-  return bytes;
+  return new Uint8Array(bytes);
+}
+
+/** A deep copy of bytes, arrays and plain objects, which later changes by the caller do not reach. `Buffer.slice` would not copy. */
+export function copied<T>(value: T): T {
+  if (isBytes(value)) return new Uint8Array(value) as T;
+  if (Array.isArray(value)) return value.map(copied) as T;
+  const isPlain = typeof value === "object" && value !== null && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? {}) === null;
+  return isPlain ? (Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copied(item)])) as T) : value;
 }
 
 /** Text as UTF-8; bytes as they are. What is neither is refused, and so is half a pair of surrogates, which has no UTF-8. */

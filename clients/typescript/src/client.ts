@@ -1,17 +1,24 @@
 // The typed client of one node, over HTTP.
 
+import { onAbort } from "./abort.js";
 import { joined, shown, utf8 } from "./bytes.js";
-import { HostRefusal, HttpRefusal, TransportError, WitanError, isObject } from "./errors.js";
+import type { CallQueue, Lane } from "./call-queue.js";
+import { Endpoint } from "./endpoint.js";
+import { HostRefusal, HttpRefusal, TransportError, WitanError, isObject, unsent } from "./errors.js";
+import { fetchError } from "./fetch-error.js";
 import { rejectUnknownFields } from "./fields.js";
 import { hasTooManyTokens } from "./json-tokens.js";
 import type { Methods } from "./rpc-types.js";
 import {
+  type Heartbeat,
   type SubscriptionName,
   type Subscriptions,
   Subscription,
   SubscriptionSocket,
   type WebSocketLike,
 } from "./subscription.js";
+import { after } from "./timer.js";
+import { openWebSocket } from "./web-socket.js";
 
 /** The name of a method. */
 export type MethodName = keyof Methods;
@@ -37,7 +44,7 @@ export interface ClientOptions {
   token?: string;
   /** How long an answer may take, in milliseconds; 15,000 if absent. A `tx_submit` that waits gets its wait on top. */
   timeoutMs?: number;
-  /** Opens a WebSocket; `new WebSocket(url)` if absent, which Node.js has from 22 on. A token needs one that sends headers. */
+  /** Opens a WebSocket; `new WebSocket(url)` if absent, which Node.js has from 22 on. That sends a token as a subprotocol. */
   webSocket?: (url: string, token: string | undefined) => WebSocketLike;
 }
 
@@ -46,6 +53,22 @@ export interface CallOptions {
   timeoutMs?: number;
   /** Ends the call early. */
   signal?: AbortSignal;
+}
+
+/** @internal The key of options that only this package sets: the `Lane` of a call, and the `Ownership` of a client. */
+export const INTERNAL: unique symbol = Symbol();
+
+interface Ownership {
+  /** Ends the client's calls and subscriptions. */
+  closed?: AbortSignal;
+  heartbeat?: Heartbeat;
+}
+
+const endpoints = new WeakMap<WitanClient, Endpoint>();
+
+/** @internal A client from another copy of this package has no entry. */
+export function endpointOf(client: WitanClient): Endpoint {
+  return endpoints.get(client) ?? new Endpoint(client.url, {});
 }
 
 export const CLIENT_OPTIONS: (keyof ClientOptions)[] = ["fetch", "token", "timeoutMs", "webSocket"];
@@ -59,22 +82,24 @@ const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const MAX_REASON_CHARACTERS = 1024;
 /** How long a failed WebSocket handshake waits for its explanation. */
 const DIAGNOSIS_TIMEOUT_MS = 2_000;
+/** How long a node may say nothing before it is asked whether it is still there. */
+const SILENCE_MS = 30_000;
 
 /** A client of one node. It trusts what the node says: what needs no trust is judged by a `Verifier`. */
 export class WitanClient {
   /** The node's address: `http://host:port`. */
   readonly url: string;
-  readonly #options: ClientOptions;
+  readonly #options: ClientOptions & { [INTERNAL]?: Ownership };
+  readonly #endpoint: Endpoint;
   #nextId = 1;
   #socket: SubscriptionSocket | undefined;
 
   constructor(url: string, options: ClientOptions = {}) {
-    if (!/^https?:$/.test(new URL(url).protocol)) {
-      throw new TypeError(`${shown(url)} is not a valid node URL: expected http://host:port`);
-    }
+    this.#endpoint = new Endpoint(url, options);
     rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
     this.url = url;
     this.#options = options;
+    endpoints.set(this, this.#endpoint);
   }
 
   /** Calls a method. Throws a `WitanError` if the node answers one, and a `TransportError` if no answer comes. */
@@ -82,8 +107,8 @@ export class WitanClient {
     rejectUnknownFields(options ?? {}, CALL_OPTIONS, "call options");
     const id = this.#nextId++;
     const timeoutMs = options?.timeoutMs ?? this.#timeout(method, params);
-    const answer = await this.#post({ jsonrpc: "2.0", id, method, params: params ?? {} }, timeoutMs, options?.signal);
-    return resultOf(answer, id) as Answer<M>;
+    const answer = await this.#post({ jsonrpc: "2.0", id, method, params: params ?? {} }, timeoutMs, options);
+    return this.#resultOf(answer, id) as Answer<M>;
   }
 
   /** Calls several methods in one request. Each ends on its own: its answer, or its `WitanError` as a value. */
@@ -104,15 +129,15 @@ export class WitanClient {
     }));
     const timeoutMs =
       options.timeoutMs ?? Math.max(...calls.map(({ method, params }) => this.#timeout(method, params)));
-    const answers = await this.#post(requests, timeoutMs, options.signal);
+    const answers = await this.#post(requests, timeoutMs, options);
     if (!Array.isArray(answers)) {
       // A batch that is refused as a whole is answered by one error.
-      resultOf(answers, null);
-      throw new TransportError(`${this.url} answered a batch with ${shown(answers)}`);
+      this.#resultOf(answers, null);
+      throw new TransportError(`${this.#endpoint.name} answered a batch with ${shown(this.#endpoint.scrub(answers))}`);
     }
     const results = requests.map(({ id }) => {
       try {
-        return resultOf(
+        return this.#resultOf(
           answers.find((answer) => isObject(answer) && answer["id"] === id),
           id,
         );
@@ -134,13 +159,8 @@ export class WitanClient {
     name: S,
     params: Subscriptions[S]["params"],
   ): Promise<Subscription<Subscriptions[S]["news"]>> {
-    const { webSocket, token, timeoutMs } = this.#options;
     if (this.#socket === undefined || this.#socket.isClosed) {
-      const address = new URL(this.url);
-      address.protocol = address.protocol === "https:" ? "wss:" : "ws:";
-      address.pathname = `${address.pathname.replace(/\/$/, "")}/ws`;
-      const open = webSocket ?? platformWebSocket;
-      this.#socket = new SubscriptionSocket(open(address.href, token), address.href, timeoutMs ?? DEFAULT_TIMEOUT_MS);
+      this.#socket = this.#connect();
     }
     const socket = this.#socket;
     try {
@@ -150,22 +170,48 @@ export class WitanClient {
     }
   }
 
+  #connect(): SubscriptionSocket {
+    const { webSocket = openWebSocket, token, timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options;
+    const { closed, heartbeat = { silenceMs: SILENCE_MS, timeoutMs } } = this.#options[INTERNAL] ?? {};
+    const addressOf = (url: string) => {
+      const address = new URL(url);
+      address.protocol = address.protocol === "https:" ? "wss:" : "ws:";
+      address.pathname = `${address.pathname.replace(/\/$/, "")}/ws`;
+      return address.href;
+    };
+    let socket: WebSocketLike;
+    try {
+      socket = webSocket(addressOf(this.url), token);
+    } catch (error) {
+      const hasSecrets = token !== undefined || this.url !== this.#endpoint.name;
+      throw hasSecrets ? new TypeError(this.#endpoint.redact(reasonOf(error))) : error;
+    }
+    const scrub = (value: unknown) => this.#endpoint.scrub(value);
+    return new SubscriptionSocket(socket, addressOf(this.#endpoint.name), { timeoutMs, heartbeat, closed, scrub });
+  }
+
   /** A WebSocket hides the response to its handshake, but a node refuses a call for the same reasons. */
   async #diagnose(): Promise<TransportError | undefined> {
     const timeoutMs = Math.min(this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS, DIAGNOSIS_TIMEOUT_MS);
-    const cause = await this.call("node_version", {}, { timeoutMs }).catch((error: unknown) => error);
+    const options = { timeoutMs, [INTERNAL]: "exempt" };
+    const cause = await this.call("node_version", {}, options).catch((error: unknown) => error);
     if (cause instanceof WitanError && ["UNAUTHORIZED", "RATE_LIMITED"].includes(cause.reason)) {
-      return new TransportError(`${this.url}: the connection failed: ${cause.message}`, { cause });
+      return new TransportError(`${this.#endpoint.name}: the connection failed: ${cause.message}`, { cause });
     }
-    return cause instanceof HttpRefusal ? cause : undefined;
+    return cause instanceof HttpRefusal || (cause instanceof TransportError && !cause.sent) ? cause : undefined;
   }
 
   #refusal(status: number, reason: string): HttpRefusal {
-    const { token } = this.#options;
-    const text = (token ? reason.replaceAll(token, "<token>") : reason).slice(0, MAX_REASON_CHARACTERS);
-    const message = `${this.url}: HTTP status ${status}: ${JSON.stringify(text)}`;
+    const text = this.#endpoint.redact(reason).slice(0, MAX_REASON_CHARACTERS);
+    const message = `${this.#endpoint.name}: HTTP status ${status}: ${JSON.stringify(text)}`;
     // A proxy's 403 may come after forwarding the request.
     return status === 403 && reason.includes("rpc.hosts") ? new HostRefusal(message) : new HttpRefusal(message);
+  }
+
+  /** Anything but a result ends up in an error, and a server may have repeated the token in it. */
+  #resultOf(answer: unknown, id: number | null): unknown {
+    const isResult = isObject(answer) && answer["id"] === id && answer["error"] === undefined && "result" in answer;
+    return resultOf(isResult ? answer : this.#endpoint.scrub(answer), id);
   }
 
   #timeout(method: MethodName, params: unknown): number {
@@ -173,57 +219,61 @@ export class WitanClient {
     return (this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS) + wait;
   }
 
-  /** Posts a document and reads the answer, all within the time. */
-  async #post(document: unknown, timeoutMs: number, signal?: AbortSignal): Promise<unknown> {
-    const { fetch = globalThis.fetch, token } = this.#options;
+  /** Posts a document once the node has room for it, and reads the answer. The time counts from then. */
+  async #post(document: unknown, timeoutMs: number, options: CallOptions & { [INTERNAL]?: Lane } = {}): Promise<unknown> {
+    const flaw = this.#endpoint.flaw();
+    if (flaw) {
+      throw flaw;
+    }
     const abort = new AbortController();
-    const stop = () => abort.abort(signal?.reason);
-    signal?.addEventListener("abort", stop);
-    if (signal?.aborted === true) {
-      stop();
-    }
-    const timer = setTimeout(() => abort.abort(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+    const unlink = onAbort([options?.signal, this.#options[INTERNAL]?.closed, this.#endpoint.scope], (reason) => abort.abort(reason));
+    let cancelTimer: (() => void) | undefined;
     try {
-      const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
-      const response = await fetch(this.url, {
-        method: "POST",
-        // A node never redirects, and a token goes nowhere else.
-        redirect: "error",
-        headers: { "content-type": "application/json", ...authorization },
-        body: JSON.stringify(document),
-        signal: abort.signal,
+      const [body, queue] = [JSON.stringify(document), this.#endpoint.queue()];
+      return await queue.run(options?.[INTERNAL] ?? "normal", abort.signal, () => {
+        cancelTimer = after(timeoutMs, () => abort.abort(new Error(`no response within ${timeoutMs} ms`)));
+        return this.#exchange(body, abort.signal, queue);
       });
-      const answer = readAnswer(await readBounded(response), response.status);
-      if (isObject(answer) && !("id" in answer) && typeof answer["error"] === "string") {
-        throw this.#refusal(response.status, answer["error"]);
-      }
-      return answer;
     } catch (error) {
-      throw error instanceof TransportError
-        ? error
-        : new TransportError(`${this.url}: ${reasonOf(abort.signal.reason ?? error)}`);
+      if (cancelTimer === undefined) {
+        throw unsent(this.#describe(error), abort.signal.aborted);
+      }
+      throw error instanceof TransportError && !abort.signal.aborted ? error : new TransportError(this.#describe(abort.signal.reason ?? error));
     } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", stop);
+      cancelTimer?.();
+      unlink();
     }
   }
-}
 
-function platformWebSocket(url: string, token: string | undefined): WebSocketLike {
-  if (token !== undefined) {
-    throw new TypeError("the platform's WebSocket can't send a token: give the client a `webSocket` that does");
+  async #exchange(body: string, signal: AbortSignal, queue: CallQueue): Promise<unknown> {
+    const { fetch = globalThis.fetch, token } = this.#options;
+    const headers = { "content-type": "application/json", ...(token !== undefined && { authorization: `Bearer ${token}` }) };
+    let response: Response;
+    try {
+      // A node never redirects, and a token goes nowhere else.
+      response = await fetch(this.url, { method: "POST", redirect: "error", headers, body, signal });
+    } catch (error) {
+      throw fetchError(error, this.#describe(error));
+    }
+    const answer = readAnswer(await readBounded(response), response.status, this.#endpoint);
+    if (isObject(answer) && !("id" in answer) && typeof answer["error"] === "string") {
+      throw this.#refusal(response.status, answer["error"]);
+    }
+    if (Array.isArray(answer) || (isObject(answer) && "id" in answer)) {
+      queue.responses += 1;
+    }
+    return answer;
   }
-  if (globalThis.WebSocket === undefined) {
-    throw new TypeError(
-      "this platform has no WebSocket: give the client a `webSocket`, e.g. (url) => new WebSocket(url) of package ws",
-    );
+
+  #describe(error: unknown): string {
+    const [{ name }, reason] = [this.#endpoint, this.#endpoint.redact(reasonOf(error))];
+    return reason.includes(`${name}: `) ? reason : `${name}: ${reason}`;
   }
-  return new globalThis.WebSocket(url);
 }
 
 /** What failed, with what that came of: `fetch` hides the reason in the cause. */
 function reasonOf(error: unknown): string {
-  const { message, cause } = error as { message?: unknown; cause?: { message?: unknown; code?: unknown } };
+  const { message, cause } = (error ?? {}) as { message?: unknown; cause?: { message?: unknown; code?: unknown } };
   const below = cause?.message || cause?.code;
   return `${String(message ?? error)}${below ? ` (${String(below)})` : ""}`;
 }
@@ -248,14 +298,14 @@ async function readBounded(response: Response): Promise<string> {
 }
 
 /** The JSON of an answer, whatever its status: a node says in JSON what is wrong. */
-function readAnswer(text: string, status: number): unknown {
+function readAnswer(text: string, status: number, endpoint: Endpoint): unknown {
   if (hasTooManyTokens(text)) {
     throw new TransportError("the response has too many JSON values");
   }
   try {
     return JSON.parse(text);
   } catch {
-    throw new TransportError(`status ${status} with a body that is not JSON: ${shown(text)}`);
+    throw new TransportError(`status ${status} with a body that is not JSON: ${shown(endpoint.redact(text))}`);
   }
 }
 

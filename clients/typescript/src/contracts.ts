@@ -4,14 +4,15 @@ import { publicKeyOf } from "./account.js";
 import { type Bytes, fromHex, textBytes, toHex } from "./bytes.js";
 import type { CallResult } from "./call-results.js";
 import { type Answer, CLIENT_OPTIONS, type ClientOptions, type Params } from "./client.js";
+import { Cluster, type Nodes } from "./cluster.js";
 import type { CallInput, ContractOpInput, DeployInput, UpgradeInput } from "./contract-ops.js";
 import { TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
-import { type Nodes, clientsOf, fromAnyNode } from "./requests.js";
 import { type CallView, ERROR_CODES, type FailedCall } from "./rpc-types.js";
+import { accountOf } from "./signer.js";
 import { type CheckInput, type CommitProtocol, type OpInput, type Text, type Whole, commitChecks } from "./transaction.js";
-import { UpdateFailedError } from "./update.js";
 import { randomSalt } from "./whole.js";
+import { UpdateFailedError } from "./write-errors.js";
 import { WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
 
 export interface CommitOptions extends WriterOptions {
@@ -86,14 +87,14 @@ export async function commit(nodes: Nodes, options: CommitOptions, ops: OpInput[
   rejectUnknownFields(options, COMMIT_OPTIONS, "commit options");
   const { checks = [], commit: protocol, wait = "applied", ...ofWriter } = options;
   if (!["committed", "sealed", "applied"].includes(wait)) throw new RangeError("wait must be committed, sealed or applied");
-  const outcome = await new Writer(nodes, ofWriter).send([...checks, ...commitChecks(protocol)], ops, wait).catch((error: unknown) => {
+  const outcome = await Writer.of(nodes, ofWriter).send([...checks, ...commitChecks(protocol)], ops, wait).catch((error: unknown) => {
     const failedCall = error instanceof UpdateFailedError && error.outcome.result?.failedCall;
     throw failedCall ? new CallFailedError(failedCall, error.outcome) : error;
   });
   return { outcome, calls: (outcome.result?.calls ?? []).map(resultOf) };
 }
 
-function resultOf({ contract, fuelUsed, output, events, firstEvent }: CallView): CallResult {
+export function resultOf({ contract, fuelUsed, output, events, firstEvent }: CallView): CallResult {
   return { contract, fuelUsed, output: fromHex(output, "output"), events: events.map((event) => fromHex(event, "event")), firstEvent };
 }
 
@@ -107,7 +108,7 @@ export async function deployContract(nodes: Nodes, options: DeployContractOption
 /** Replaces a contract's code and runs its `_migrate`. Throws like `commit`. */
 export async function upgradeContract(nodes: Nodes, options: UpgradeContractOptions): Promise<Called> {
   rejectUnknownFields(options, [...COMMIT_OPTIONS, "contract", "code", "admin", "input", "fuel"], "upgrade options");
-  const { contract, code, admin = options.signer.address, input = "", fuel, ...rest } = options;
+  const { contract, code, admin = accountOf(options.signer), input = "", fuel, ...rest } = options;
   return commitOne(nodes, rest, { op: "upgrade", contract, code, admin, input, ...(fuel !== undefined && { fuel }) });
 }
 
@@ -127,12 +128,18 @@ async function commitOne(nodes: Nodes, options: CommitOptions, op: ContractOpInp
 /** Runs a read-only method on a node that hosts the contract's shard. The state may be stale. Throws a `CallFailedError` if it fails. */
 export async function queryContract(nodes: Nodes, options: QueryContractOptions): Promise<QueryResult> {
   rejectUnknownFields(options, [...CLIENT_OPTIONS, "contract", "method", "input", "signer", "at"], "query options");
-  const { contract, method, input = "", signer, at, ...ofClient } = options;
+  const { contract, method, input, signer, at, ...ofClient } = options;
+  return query(Cluster.of(nodes, ofClient), { contract, method, input, signer, at });
+}
+
+type Query = Pick<QueryContractOptions, "contract" | "method"> & { [F in "input" | "signer" | "at"]?: QueryContractOptions[F] | undefined };
+
+export async function query(cluster: Cluster, { contract, method, input = "", signer, at }: Query): Promise<QueryResult> {
   // The other functions take a secret key as `signer`, which must never be sent.
   if (signer !== undefined && typeof signer !== "string") throw new TypeError("signer: expected an address (witan1...)");
   publicKeyOf(contract);
   const params = { contract, method, input: toHex(textBytes(input)), ...(signer !== undefined && { signer }), ...(at !== undefined && { at }) };
-  const view = await fromAnyNode(clientsOf(nodes, ofClient), (client) => client.call("contract_query", params));
+  const view = await cluster.run((client, call) => client.call("contract_query", params, call));
   const { failedCall, output, fuelUsed, group, height, blockId } = view;
   if (failedCall) throw new CallFailedError(failedCall, null);
   if (typeof output !== "string" || typeof fuelUsed !== "number") throw new TransportError("contract_query returned neither an output nor a failure");
@@ -142,10 +149,14 @@ export async function queryContract(nodes: Nodes, options: QueryContractOptions)
 /** Returns a contract's code hash, admin, balance and event count, or `null` if there is no contract at the address. */
 export async function getContract(nodes: Nodes, contract: string, options: ClientOptions = {}): Promise<Answer<"contract_get"> | null> {
   rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
+  return describe(Cluster.of(nodes, options), contract);
+}
+
+export function describe(cluster: Cluster, contract: string): Promise<Answer<"contract_get"> | null> {
   publicKeyOf(contract);
   const nullIfAbsent = (error: unknown) => {
     if (error instanceof WitanError && error.code === ERROR_CODES.NotFound) return null;
     throw error;
   };
-  return fromAnyNode(clientsOf(nodes, options), (client) => client.call("contract_get", { contract }).catch(nullIfAbsent));
+  return cluster.run((client, call) => client.call("contract_get", { contract }, call).catch(nullIfAbsent));
 }

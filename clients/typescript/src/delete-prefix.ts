@@ -1,10 +1,10 @@
 // Deletion of a prefix, as a loop of scans and ordinary deletes.
 
-import { fromHex, textBytes, toHex } from "./bytes.js";
+import { copied, fromHex, textBytes, toHex } from "./bytes.js";
+import type { Nodes, Request } from "./cluster.js";
 import { TransportError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
-import type { Nodes } from "./requests.js";
-import type { CheckInput, Text } from "./transaction.js";
+import type { CheckInput, OpInput, Text } from "./transaction.js";
 import { MAX_OPS } from "./wire.js";
 import { WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
 
@@ -26,19 +26,28 @@ const MAX_PAGE = 1000;
  */
 export async function deletePrefix(nodes: Nodes, options: DeletePrefixOptions): Promise<number> {
   rejectUnknownFields(options, OPTIONS, "deletePrefix options");
-  const { prefix: given, checks = [], onProgress, ...ofWriter } = options;
+  const { prefix, checks = [], onProgress, ...ofWriter } = options;
+  const [writer, guards] = [Writer.of(nodes, ofWriter), copied(checks)];
+  return deleteAll(prefix, (request) => writer.ask(request), (ops) => writer.send(guards, ops, "applied"), onProgress);
+}
+
+export async function deleteAll(
+  given: Text,
+  ask: <T>(request: Request<T>) => Promise<T>,
+  commit: (ops: OpInput[]) => Promise<unknown>,
+  onProgress?: (deleted: number) => void,
+): Promise<number> {
   const prefix = toHex(textBytes(given));
   if (prefix === "0x") throw new RangeError("prefix: expected at least one byte");
-  const writer = new Writer(nodes, ofWriter);
   for (let from = {}, deleted = 0; ; ) {
-    const { items, nextCursor } = await writer.ask((client, call) => client.call("state_scan", { prefix, limit: MAX_PAGE, ...from }, call));
+    const { items, nextCursor } = await ask((client, call) => client.call("state_scan", { prefix, limit: MAX_PAGE, ...from }, call));
     // A node must not obtain a signature for the deletion of other keys.
     if (items.some(({ key }) => !key.startsWith(prefix))) throw new TransportError("the node listed a key outside the prefix");
     // An account's prefix includes its balance, which only transfers change.
     const deletable = items.filter(({ type }) => type !== "balance");
     for (let start = 0; start < deletable.length; start += MAX_OPS) {
       const batch = deletable.slice(start, start + MAX_OPS);
-      await writer.send(checks, batch.map(({ key }) => ({ op: "delete", key: fromHex(key) })), "applied");
+      await commit(batch.map(({ key }) => ({ op: "delete", key: fromHex(key) })));
       deleted += batch.length;
       onProgress?.(deleted);
     }

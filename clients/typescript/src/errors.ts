@@ -37,13 +37,25 @@ export class WitanError extends Error {
 /** No answer that can be read: the node is unreachable, too slow, or speaks something else. Whether it did anything is open. */
 export class TransportError extends Error {
   override name = "TransportError";
+  /** False if the request cannot have reached a node. A browser hides why a request failed, so there it is usually true. */
+  sent = true;
+  /** False if a retry would fail in the same way, as with an untrusted certificate. */
+  retryable = true;
+}
+
+/** @internal The error of a request that cannot have reached a node. */
+export function unsent(message: string, retryable = true): TransportError {
+  return Object.assign(new TransportError(message), { sent: false, retryable });
 }
 
 /** @internal An HTTP error that states its reason outside JSON-RPC. */
 export class HttpRefusal extends TransportError {}
 
 /** @internal The node does not serve this host name or origin. It read nothing, and would refuse a retry too. */
-export class HostRefusal extends HttpRefusal {}
+export class HostRefusal extends HttpRefusal {
+  override sent = false;
+  override retryable = false;
+}
 
 export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);

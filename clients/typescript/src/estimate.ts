@@ -1,11 +1,11 @@
 // Fills in the fuel and the withdrawals that contract ops leave unset, from a node's dry run.
 
-import { isBytes, shown, toHex } from "./bytes.js";
-import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, type WitanClient } from "./client.js";
+import { copied, isBytes, shown, toHex } from "./bytes.js";
+import { type Answer, CLIENT_OPTIONS, type ClientOptions } from "./client.js";
+import { Cluster, type Nodes, type Request, type RunOptions } from "./cluster.js";
 import { declaredFuel, isContractOp } from "./contract-ops.js";
 import { TransportError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
-import { type Nodes, clientsOf, fromAnyNode } from "./requests.js";
 import type { TransactionOp } from "./rpc-types.js";
 import { type OpInput, type TransactionInput, transaction } from "./transaction.js";
 import { MAX_FUEL, type Op, type Transaction } from "./wire.js";
@@ -21,8 +21,8 @@ const FURTHER_NODE_TIMEOUT_MS = 2_000;
  */
 export async function estimatedTransaction(nodes: Nodes, input: TransactionInput, options: ClientOptions = {}): Promise<Transaction> {
   rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
-  const ops = await estimateOps(input, clientsOf(nodes, options));
-  return transaction({ ...input, ops });
+  const own = copied(input);
+  return transaction({ ...own, ops: await estimateOps(own, Cluster.of(nodes, options)) });
 }
 
 const lacksFuel = (op: OpInput) => isContractOp(op) && op.fuel === undefined;
@@ -31,24 +31,24 @@ const isMeasured = ({ fuelUsed }: Estimate) => typeof fuelUsed === "number";
 const isFuel = (fuel: number) => Number.isSafeInteger(fuel) && fuel >= 0;
 
 /** Returns the completed ops. Makes requests only if something is unset, and only for a well-formed transaction. */
-export async function estimateOps(input: TransactionInput, clients: WitanClient[], options: CallOptions = {}, deadlineMs?: number): Promise<OpInput[]> {
+export async function estimateOps(input: TransactionInput, cluster: Cluster, options: RunOptions = {}): Promise<OpInput[]> {
   const { ops } = input;
   if (!ops.some((op) => lacksFuel(op) || lacksWithdrawal(op))) return ops;
   const draft = transaction({ ...input, ops: ops.map((op) => (lacksFuel(op) ? { ...op, fuel: 0 } : op)) });
   // Plain ops are sent too, because a contract may inspect its neighbours.
   const unsigned = { chain: toHex(draft.chain), signer: draft.signer, salt: "0", expiresAtMs: Number(draft.expiresAtMs), ops: draft.ops.map(opJson) };
-  const ask = async (client: WitanClient, limits: CallOptions = options) => {
-    options.signal?.throwIfAborted();
-    return { client, view: await client.call("contract_estimate", { unsigned }, limits) };
-  };
-  const first = await fromAnyNode(clients, (client) => ask(client), deadlineMs);
+  const ask: Request<{ client: unknown; view: Answer<"contract_estimate"> }> = async (client, call) => ({
+    client,
+    view: await client.call("contract_estimate", { unsigned }, call),
+  });
+  const first = await cluster.run(ask, options);
   let items = ops.flatMap((op, index) => (isContractOp(op) ? [estimateOf(first.view.items, index)] : []));
   const timeoutMs = Math.min(options.timeoutMs ?? Infinity, FURTHER_NODE_TIMEOUT_MS);
   // A node measures only the contracts that it hosts.
-  for (const client of clients.filter((other) => other !== first.client)) {
+  for (const client of cluster.clients.filter((other) => other !== first.client)) {
     if (isComplete(items)) break;
     try {
-      items = merge(items, (await ask(client, { ...options, timeoutMs })).view.items);
+      items = merge(items, (await cluster.attempt(client, ask, { ...options, timeoutMs })).view.items);
     } catch {
       options.signal?.throwIfAborted();
     }

@@ -37,6 +37,8 @@ export { TransportError, WitanError } from "./errors.js";
 export type { Engine } from "./epochs.js";
 export { estimatedTransaction } from "./estimate.js";
 export { GenesisError } from "./genesis.js";
+export type { ContractEvent, KeyChange, KeyEntry, TransactionOutcome } from "./key-entry.js";
+export { KeyFileError, type LoadKeyOptions, loadKey } from "./key-file.js";
 export { SecretKey, verifySignature } from "./keys.js";
 export { type Lease, LeaseLostError } from "./lease.js";
 export { ClockSkewError } from "./lock-attempt.js";
@@ -49,6 +51,7 @@ export type * as Rpc from "./rpc-types.js";
 export { ERROR_CODES } from "./rpc-types.js";
 export { type ScanEntry, ScanExpiredError } from "./scan-pages.js";
 export { type ConsistentScan, type Scan, type ScanOptions, scan } from "./scan.js";
+export { type Signer, webCryptoSigner } from "./signer.js";
 export { type SubmitOptions, submit } from "./submit.js";
 export {
   type Subscription,
@@ -72,7 +75,7 @@ export {
   transactionId,
   transactionSigningBytes,
 } from "./transaction.js";
-export { type Modify, OutcomeUnknownError, UpdateFailedError, type UpdateOptions, update } from "./update.js";
+export { type Modify, type UpdateOptions, update } from "./update.js";
 export {
   type Checkpoint,
   type EpochEvidence,
@@ -100,3 +103,8 @@ export type {
   SlotEntry,
   Transaction,
 } from "./wire.js";
+export type { Watch } from "./watch.js";
+export { type ContractResult, type KeyScan, type ProvedEntry, Witan } from "./witan.js";
+export type * from "./witan-options.js";
+export { OutcomeUnknownError, TransactionFailedError, UpdateFailedError } from "./write-errors.js";
+export type { Wait } from "./writer.js";

@@ -15,7 +15,7 @@ export class SecretKey {
   /** From the seed's 32 bytes or their `0x` hex. */
   constructor(seed: Bytes | string) {
     try {
-      this.#seed = fixedBytes(seed, 32, "secret").slice();
+      this.#seed = fixedBytes(seed, 32, "secret");
     } catch {
       // The original error quotes the input.
       throw new TypeError("secret: expected 32 bytes, or 0x and 64 lowercase hex digits");

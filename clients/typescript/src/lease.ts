@@ -1,6 +1,8 @@
 // A held lock, and its renewal. The counterpart of rpc/src/client/lease.rs.
 
-import { type Term, guardOf, remove, renew } from "./lock-key.js";
+import { onAbort } from "./abort.js";
+import { copied } from "./bytes.js";
+import { type Term, remove, renew } from "./lock-key.js";
 import { callAt } from "./timer.js";
 import type { CheckInput } from "./transaction.js";
 import { type Writer, reasonOf } from "./writer.js";
@@ -25,6 +27,7 @@ export class LeaseLostError extends Error {
 }
 
 const RETRY_MS = 50;
+const UNREACHABLE_VERSION = 2n ** 128n - 1n;
 
 export class RenewingLease implements Lease {
   readonly token: bigint;
@@ -41,16 +44,25 @@ export class RenewingLease implements Lease {
 
   constructor(writer: Writer, term: Term, ttlMs: number) {
     [this.#writer, this.#term, this.#ttlMs] = [writer.fork(), term, ttlMs];
-    [this.token, this.tokenText, this.guard] = [term.token, term.token.toString().padStart(39, "0"), guardOf(term)];
+    [this.token, this.tokenText] = [term.token, term.token.toString().padStart(39, "0")];
+    this.guard = {
+      check: "version",
+      key: copied(term.key),
+      // Versions repeat after a test network's revert, so the token could pass for that of another holder.
+      get version() {
+        return writer.cluster.closed?.aborted ? UNREACHABLE_VERSION : term.token;
+      },
+    };
     // One silent node must not use up the TTL.
-    this.#renewer = writer.fork({ signal: this.signal, timeoutMs: Math.ceil(ttlMs / 4) });
+    this.#renewer = writer.fork({ signal: this.signal, timeoutMs: Math.ceil(ttlMs / 4), lane: "renewal" });
     this.signal.addEventListener("abort", () => Object.values(this.#cancel).forEach((cancel) => cancel()));
     this.#keepAlive(term);
+    this.signal.addEventListener("abort", onAbort([writer.cluster.closed], () => this.#lose("its client is closed")));
   }
 
   async release(): Promise<boolean> {
     this.stop();
-    return remove(this.#writer, this.#term);
+    return this.#writer.cluster.closed?.aborted ? false : remove(this.#writer, this.#term);
   }
 
   /** Ends the renewals, and leaves the key. */

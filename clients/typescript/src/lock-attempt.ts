@@ -6,7 +6,7 @@ import { type Lease, RenewingLease } from "./lease.js";
 import { type LockRequest, type Term, claim, extend, remove } from "./lock-key.js";
 import { CONFLICTS } from "./requests.js";
 import { sleep, until } from "./timer.js";
-import { OutcomeUnknownError } from "./update.js";
+import { OutcomeUnknownError } from "./write-errors.js";
 import { type Writer, reasonOf } from "./writer.js";
 
 /** A lock was given back, because block time is behind this clock by more than half of its TTL. */
@@ -14,11 +14,14 @@ export class ClockSkewError extends Error {
   override name = "ClockSkewError";
 }
 
-export interface Attempt extends LockRequest {
-  writer: Writer;
+export interface Wish extends LockRequest {
   signal: AbortSignal | undefined;
   /** From this time on, a step is awaited only until its transaction expires. */
   deadline: number;
+}
+
+export interface Attempt extends Wish {
+  writer: Writer;
 }
 
 /** The TTL of a claim, and the lifetime of its transaction. It doubles while the network reports that it was too short. */
@@ -48,7 +51,7 @@ async function claimAndExtend(attempt: Attempt, windowMs: number): Promise<Lease
   let lease: Lease | null = null;
   try {
     term = await until(stepEnd(attempt, windowMs), attempt.signal, () => claiming).finally(() => {
-      // Keeps what the writer has learned: the network's limits, and which node responds.
+      // Keeps what the writer has learned of the network's limits.
       attempt.writer = writer.fork();
     });
     lease = term && (await establish(attempt, term, windowMs));
@@ -90,7 +93,12 @@ async function establish(attempt: Attempt, claimed: Term, windowMs: number): Pro
   return lease.signal.aborted ? null : lease;
 }
 
-function stepEnd({ deadline }: Attempt, windowMs: number): number {
+/** Awaits a writer that needs a node first, for as long as a step of an attempt may take. */
+export function writerInTime(wish: Wish, getWriter: () => Promise<Writer>): Promise<Writer | null> {
+  return until(stepEnd(wish, FIRST_WINDOW_MS), wish.signal, getWriter);
+}
+
+function stepEnd({ deadline }: Wish, windowMs: number): number {
   return Math.max(deadline, performance.now() + windowMs);
 }
 

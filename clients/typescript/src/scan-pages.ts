@@ -1,10 +1,11 @@
 // Fetches and checks the pages of one scan.
 
 import { type Bytes, fromHex } from "./bytes.js";
-import type { CallOptions, Params, WitanClient } from "./client.js";
+import { type CallOptions, type Params, type WitanClient, endpointOf } from "./client.js";
+import { type Cluster, type Request, type RunOptions, isAbandoned } from "./cluster.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
 import { type Position, arePositions } from "./positions.js";
-import { entryOf, fromAnyNode, isAbandoned } from "./requests.js";
+import { entryOf } from "./requests.js";
 import { ERROR_CODES } from "./rpc-types.js";
 import type { Entry } from "./wire.js";
 
@@ -40,15 +41,14 @@ interface Page {
 const MAX_EMPTY_PAGES = 10_000;
 
 export class Pages {
-  readonly #clients: WitanClient[];
+  readonly #cluster: Cluster;
   readonly #query: Query;
-  readonly #call: CallOptions;
-  readonly #deadlineMs: number | undefined;
+  readonly #options: RunOptions;
   #previous: Page | undefined;
   #emptyPages = 0;
 
-  constructor(clients: WitanClient[], query: Query, call: CallOptions, deadlineMs: number | undefined) {
-    [this.#clients, this.#query, this.#call, this.#deadlineMs] = [clients, query, call, deadlineMs];
+  constructor(cluster: Cluster, query: Query, options: RunOptions) {
+    [this.#cluster, this.#query, this.#options] = [cluster, query, options];
   }
 
   get isDone(): boolean {
@@ -63,32 +63,28 @@ export class Pages {
   /** Fetches the next page. After a failure, the scan is still at the same page. */
   async next(): Promise<ScanEntry[]> {
     if (this.#emptyPages >= MAX_EMPTY_PAGES) throw new TransportError(`the scan returned ${MAX_EMPTY_PAGES} empty pages in a row`);
-    const origin = this.#query.consistent && this.#previous?.client;
-    const request = (client: WitanClient) => {
-      this.#call.signal?.throwIfAborted();
-      return origin ? this.#continueView(client, origin) : this.#fetch(client);
-    };
-    const clients = origin ? [origin, ...this.#clients.filter((client) => client !== origin)] : this.#clients;
-    const page = await fromAnyNode(clients, request, this.#deadlineMs).finally(() => this.#call.signal?.throwIfAborted());
+    const origin = this.#query.consistent ? this.#previous?.client : undefined;
+    const request: Request<Page> = (client, call) => (origin ? this.#continueView(client, call, origin) : this.#fetch(client, call));
+    const page = await this.#cluster.run(request, { ...this.#options, first: origin });
     [this.#previous, this.#emptyPages] = [page, page.entries.length > 0 ? 0 : this.#emptyPages + 1];
     return page.entries;
   }
 
   /** A cursor may need state on the node that gave it, so only that node's errors can end the scan. */
-  async #continueView(client: WitanClient, origin: WitanClient): Promise<Page> {
+  async #continueView(client: WitanClient, call: CallOptions, origin: WitanClient): Promise<Page> {
     try {
-      return await this.#fetch(client);
+      return await this.#fetch(client, call);
     } catch (error) {
-      if (client !== origin && !isAbandoned(error)) throw new TransportError(`${client.url} cannot continue the scan`, { cause: error });
+      if (client !== origin && !isAbandoned(error)) throw new TransportError(`${endpointOf(client).name} cannot continue the scan`, { cause: error });
       const isExpired = error instanceof WitanError && (error.code === ERROR_CODES.Pruned || error.data["expired"] === true);
       throw isExpired ? new ScanExpiredError(error) : error;
     }
   }
 
-  async #fetch(client: WitanClient): Promise<Page> {
+  async #fetch(client: WitanClient, call: CallOptions): Promise<Page> {
     const { prefix, limit, consistent } = this.#query;
     const from = this.#previous?.cursor;
-    const page = await client.call("state_scan", { ...this.#query, ...(typeof from === "string" && { cursor: from }) }, this.#call);
+    const page = await client.call("state_scan", { ...this.#query, ...(typeof from === "string" && { cursor: from }) }, call);
     if (!isObject(page) || !Array.isArray(page.items) || page.items.length > limit || !(page.nextCursor === null || typeof page.nextCursor === "string")) {
       throw new TransportError(`expected a scan's page of at most ${limit} items`);
     }

@@ -2,9 +2,9 @@
 
 import { textBytes, toHex } from "./bytes.js";
 import { CLIENT_OPTIONS, type ClientOptions } from "./client.js";
+import { Cluster, type Nodes } from "./cluster.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Position } from "./positions.js";
-import { type Nodes, clientsOf } from "./requests.js";
 import { Pages, type ScanEntry } from "./scan-pages.js";
 import type { Text } from "./transaction.js";
 
@@ -43,25 +43,32 @@ export function scan(nodes: Nodes, options: ScanOptions & { consistent: true }):
 export function scan(nodes: Nodes, options?: ScanOptions): Promise<Scan>;
 export async function scan(nodes: Nodes, options: ScanOptions = {}): Promise<Scan | ConsistentScan> {
   rejectUnknownFields(options, OPTIONS, "scan options");
-  const { prefix = "", consistent = false, reverse = false, pageSize = DEFAULT_PAGE, deadlineMs, signal, ...ofClient } = options;
+  const ofClient = Object.fromEntries(Object.entries(options).filter(([name]) => CLIENT_OPTIONS.some((known) => known === name)));
+  const pages = pagesOf(Cluster.of(nodes, ofClient), options);
+  const entries = reader(pages, await pages.next(), options.signal);
+  return { ...(options.consistent && { positions: pages.positions }), [Symbol.asyncIterator]: entries };
+}
+
+export function pagesOf(cluster: Cluster, options: ScanOptions): Pages {
+  const { prefix = "", consistent = false, reverse = false, pageSize = DEFAULT_PAGE, deadlineMs, signal } = options;
   if (typeof consistent !== "boolean" || typeof reverse !== "boolean") throw new TypeError("consistent and reverse must be booleans");
   if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE) throw new RangeError(`pageSize: expected an integer from 1 to ${MAX_PAGE}`);
   if (deadlineMs !== undefined && !(Number.isSafeInteger(deadlineMs) && deadlineMs > 0)) throw new RangeError("deadlineMs: expected a positive integer");
   // Older nodes reject parameters that they do not know, even if false.
   const query = { prefix: toHex(textBytes(prefix)), limit: pageSize, ...(reverse && { reverse }), ...(consistent && { consistent }) };
-  const pages = new Pages(clientsOf(nodes, ofClient), query, { ...(signal && { signal }) }, deadlineMs);
-  const unread = await pages.next();
+  return new Pages(cluster, query, { signal, retryForMs: deadlineMs });
+}
+
+/** Returns a generator function whose iterations share the entries: first `unread`, then those of the remaining pages. */
+export function reader(pages: Pages, unread: ScanEntry[], signal?: AbortSignal): () => AsyncGenerator<ScanEntry> {
   let fetching: Promise<unknown> | undefined;
-  return {
-    ...(consistent && { positions: pages.positions }),
-    async *[Symbol.asyncIterator]() {
-      while (unread.length > 0 || !pages.isDone) {
-        signal?.throwIfAborted();
-        const entry = unread.shift();
-        if (entry) yield entry;
-        // Concurrent iterations share the request, or each would yield the page.
-        else await (fetching ??= pages.next().then((entries) => unread.push(...entries)).finally(() => (fetching = undefined)));
-      }
-    },
+  return async function* () {
+    while (unread.length > 0 || !pages.isDone) {
+      signal?.throwIfAborted();
+      const entry = unread.shift();
+      if (entry) yield entry;
+      // Concurrent iterations share the request, or each would yield the page.
+      else await (fetching ??= pages.next().then((entries) => unread.push(...entries)).finally(() => (fetching = undefined)));
+    }
   };
 }

@@ -1,10 +1,12 @@
 // Subscriptions over WebSocket, as things to iterate over.
 
+import { onAbort } from "./abort.js";
 import { shown } from "./bytes.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
 import { hasTooManyTokens } from "./json-tokens.js";
 import { type From, type Position, arePositions, isEnd, withPositions, withProgress } from "./positions.js";
 import type { Methods, StateNews } from "./rpc-types.js";
+import { after } from "./timer.js";
 
 /** What each notification has: its number, 1, 2, 3, ..., and which kind of news it is. */
 interface News {
@@ -92,8 +94,6 @@ const UNSUBSCRIBE: Record<SubscriptionName, string> = {
   consensus_subscribe: "consensus_unsubscribe",
 };
 
-/** How long a node may say nothing before it is asked whether it is still there. */
-const SILENCE_MS = 30_000;
 /** News that may wait for their reader; beyond that a subscription ends like one that the node finds too slow. */
 const MAX_WAITING = 1024;
 
@@ -253,12 +253,12 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
     if (places !== undefined) {
       this.#progress(places);
     }
-    this.fail(told?.reason ?? "LAGGED", told?.message ?? "the node ended the subscription because the client read too slowly", places);
+    this.fail(told?.reason ?? "LAGGED", told?.message ?? "the node ended the subscription because the client read too slowly", places, told);
   }
 
   /** @internal Ends it with an error, which comes after the news that wait. */
-  fail(reason: string, message: string, places?: Position[]): void {
-    this.stop(() => new SubscriptionError(reason, message, places ?? this.positions()));
+  fail(reason: string, message: string, places?: Position[], cause?: WitanError): void {
+    this.stop(() => Object.assign(new SubscriptionError(reason, message, places ?? this.positions()), cause && { cause }));
   }
 
   /** @internal Ends it; the first reason counts. */
@@ -294,12 +294,23 @@ interface Pending {
 /** Of what is asked without caring for the answer. */
 const FORGOTTEN: Pending = { answer: () => {}, refuse: () => {} };
 
-/** A timer that keeps no process of Node.js alive. In browsers it is a number. */
-function quietTimer(then: () => void, afterMs: number): ReturnType<typeof setTimeout> {
-  const timer = setTimeout(then, afterMs);
-  (timer as { unref?: () => void }).unref?.();
-  return timer;
+/** @internal A connection is probed after `silenceMs` without a frame, and is lost after `timeoutMs` more. */
+export interface Heartbeat {
+  silenceMs: number;
+  timeoutMs: number;
 }
+
+interface SocketOptions {
+  timeoutMs: number;
+  heartbeat: Heartbeat;
+  /** Ends the connection. */
+  closed: AbortSignal | undefined;
+  /** Removes secrets from a value that may reach an error. */
+  scrub: (value: unknown) => unknown;
+}
+
+/** A timer that fires later than this was held up by a blocked event loop, which has read no frames either. */
+const STALL_MS = 500;
 
 /** @internal One WebSocket with its subscriptions. */
 export class SubscriptionSocket {
@@ -307,18 +318,19 @@ export class SubscriptionSocket {
   handshakeFailed = false;
   readonly #socket: WebSocketLike;
   readonly #url: string;
-  readonly #timeoutMs: number;
+  readonly #options: SocketOptions;
   readonly #opened: Promise<void>;
   readonly #pending = new Map<number, Pending>();
   readonly #running = new Map<unknown, Subscription<any>>();
   #nextId = 1;
   /** Subscriptions that are being asked for. */
   #asking = 0;
-  /** Runs while the node says nothing. */
-  #silence: ReturnType<typeof setTimeout> | undefined;
+  /** Cancels the timer that runs while the node says nothing. */
+  #endSilence: (() => void) | undefined;
+  #unlink: (() => void) | undefined;
 
-  constructor(socket: WebSocketLike, url: string, timeoutMs: number) {
-    [this.#socket, this.#url, this.#timeoutMs] = [socket, url, timeoutMs];
+  constructor(socket: WebSocketLike, url: string, options: SocketOptions) {
+    [this.#socket, this.#url, this.#options] = [socket, url, options];
     socket.addEventListener("message", ({ data }) => this.#receive(data));
     socket.addEventListener("error", () => {
       this.handshakeFailed ||= this.#pending.has(0);
@@ -332,10 +344,12 @@ export class SubscriptionSocket {
         this.#settle(0)?.answer(undefined);
       });
     });
+    this.#unlink = onAbort([options.closed], () => this.#lose("the connection was given up"));
   }
 
   async subscribe<N>(name: SubscriptionName, params: unknown): Promise<Subscription<N>> {
-    const timer = setTimeout(() => this.#lose(`no response within ${this.#timeoutMs} ms`), this.#timeoutMs);
+    const { timeoutMs } = this.#options;
+    const cancelTimer = after(timeoutMs, () => this.#lose(`no response within ${timeoutMs} ms`));
     this.#asking += 1;
     try {
       await this.#opened;
@@ -355,7 +369,7 @@ export class SubscriptionSocket {
       };
       return await withProgress(placed, open, call);
     } finally {
-      clearTimeout(timer);
+      cancelTimer();
       this.#asking -= 1;
       this.#closeIfIdle();
     }
@@ -388,14 +402,22 @@ export class SubscriptionSocket {
    * something cheap, and the connection is lost if it stays silent.
    */
   #heard(): void {
-    clearTimeout(this.#silence);
+    this.#endSilence?.();
     if (this.isClosed) {
       return;
     }
-    this.#silence = quietTimer(() => {
-      this.#silence = quietTimer(() => this.#lose(`no response within ${this.#timeoutMs} ms`), this.#timeoutMs);
+    const probe = () => {
+      this.#awaitFrame();
       this.#send("node_version", {}, FORGOTTEN);
-    }, SILENCE_MS);
+    };
+    this.#endSilence = after(this.#options.heartbeat.silenceMs, probe, true);
+  }
+
+  #awaitFrame(): void {
+    const { timeoutMs } = this.#options.heartbeat;
+    const due = performance.now() + timeoutMs;
+    const expire = () => (performance.now() - due > STALL_MS ? this.#awaitFrame() : this.#lose(`no response within ${timeoutMs} ms`));
+    this.#endSilence = after(timeoutMs, expire, true);
   }
 
   #receive(data: unknown): void {
@@ -407,16 +429,18 @@ export class SubscriptionSocket {
     try {
       message = JSON.parse(String(data));
     } catch {
-      return this.#lose(`${shown(data)} is not valid JSON`);
+      return this.#lose(`${shown(this.#options.scrub(String(data)))} is not valid JSON`);
     }
     if (!isObject(message)) {
       return;
     }
     const { id, result, error, params } = message;
     if (isObject(params)) {
-      this.#running.get(params["subscription"])?.take(params["result"]);
+      const told = params["result"];
+      const isError = isObject(told) && told["error"] !== undefined;
+      this.#running.get(params["subscription"])?.take(isError ? { ...told, error: this.#options.scrub(told["error"]) } : told);
     } else if (error !== undefined) {
-      this.#settle(id)?.refuse(WitanError.from(error));
+      this.#settle(id)?.refuse(WitanError.from(this.#options.scrub(error)));
     } else {
       this.#settle(id)?.answer(result);
     }
@@ -439,7 +463,8 @@ export class SubscriptionSocket {
 
   #close(): void {
     this.isClosed = true;
-    clearTimeout(this.#silence);
+    this.#unlink?.();
+    this.#endSilence?.();
     this.#socket.close();
   }
 

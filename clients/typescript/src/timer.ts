@@ -1,9 +1,23 @@
-// Timers on the clock of `performance.now`, for any delay.
+// Timers for any delay.
+
+import { abortable, onAbort } from "./abort.js";
 
 /** `setTimeout` fires at once for a longer delay. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** Calls `action` at the time `at`, or at once if that has passed. Returns a function that cancels it. */
+/** Calls `action` after `ms`, which may be infinite. Returns a function that cancels it. A quiet timer keeps no process alive. */
+export function after(ms: number, action: () => void, isQuiet = false): () => void {
+  let timer: ReturnType<typeof setTimeout>;
+  const wait = (left: number) => {
+    timer = left > MAX_TIMER_MS ? setTimeout(() => wait(left - MAX_TIMER_MS), MAX_TIMER_MS) : setTimeout(action, left);
+    // In browsers, a timer is a number.
+    if (isQuiet) (timer as { unref?: () => void }).unref?.();
+  };
+  wait(ms);
+  return () => clearTimeout(timer);
+}
+
+/** Calls `action` at the time `at` of `performance.now`, or at once if that has passed. Returns a function that cancels it. */
 export function callAt(at: number, action: () => void): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const check = () => {
@@ -21,7 +35,7 @@ export async function until<T>(at: number, signal: AbortSignal | undefined, work
   const end = new AbortController();
   try {
     return await new Promise<T | null>((resolve, reject) => {
-      signal?.addEventListener("abort", () => reject(signal.reason), { signal: end.signal });
+      end.signal.addEventListener("abort", onAbort([signal], reject));
       end.signal.addEventListener("abort", callAt(at, () => resolve(null)));
       work(end.signal).then(resolve, reject);
     });
@@ -30,6 +44,9 @@ export async function until<T>(at: number, signal: AbortSignal | undefined, work
   }
 }
 
-export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  await until(performance.now() + ms, signal, () => new Promise(() => undefined));
+/** Rejects as soon as one of the signals aborts. */
+export async function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+  let cancel = (): void => undefined;
+  const passed = new Promise<void>((resume) => (ms > 0 ? (cancel = after(ms, resume)) : resume()));
+  await abortable(passed, signals).finally(cancel);
 }

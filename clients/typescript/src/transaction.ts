@@ -1,7 +1,7 @@
 // Transactions: built, judged in form, and signed here, so that no node is trusted with what is signed.
 
 import { publicKeyOf } from "./account.js";
-import { type Bytes, equal, fixedBytes, fromHex, isBytes, sha256, shown, textBytes, toHex, utf8 } from "./bytes.js";
+import { type Bytes, copied, equal, fixedBytes, fromHex, isBytes, sha256, shown, textBytes, toHex, utf8 } from "./bytes.js";
 import { decode, encode } from "./codec.js";
 import { type ContractOpInput, buildContractOp, checkContractOps } from "./contract-ops.js";
 import { rejectDroppedFields } from "./fields.js";
@@ -98,7 +98,7 @@ export function transaction({ commit, ...input }: TransactionInput): Transaction
   rejectDroppedFields(input, built, "transaction");
   checkForm(built);
   checkFields(built);
-  return built;
+  return copied(built);
 }
 
 function buildCheck(input: CheckInput): Check {

@@ -49,7 +49,13 @@ test("in a context with the web's globals alone it proves, signs and calls", asy
     asked.push([String(url), method]);
     return new Response(JSON.stringify({ jsonrpc: "2.0", id, result: { live: true } }));
   };
-  class WebSocket {}
+  const opened: string[] = [];
+  class WebSocket {
+    constructor(url: string, protocols: string[]) {
+      opened.push(url, ...protocols);
+      throw new Error("no network");
+    }
+  }
   const web = {
     fetch: answering,
     WebSocket,
@@ -87,7 +93,8 @@ test("in a context with the web's globals alone it proves, signs and calls", asy
   );
   assert.deepEqual(asked, [["http://node.test", "node_health"]]);
   await assert.rejects(
-    run("new witan.WitanClient('http://node.test', { token: 't' }).subscribe('consensus_subscribe', {})"),
-    /can't send a token/,
+    run("new witan.WitanClient('http://node.test', { token: 'a>>b??c' }).subscribe('consensus_subscribe', {})"),
+    /no network/,
   );
+  assert.deepEqual(opened, ["ws://node.test/ws", "witan", `witan.bearer.${Buffer.from("a>>b??c").toString("base64url")}`]);
 });

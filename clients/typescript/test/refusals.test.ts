@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WebSocket } from "ws";
 import { WitanClient, submit } from "../dist/index.js";
-import { fromAnyNode } from "../dist/requests.js";
+import { Cluster } from "../dist/cluster.js";
 import { fakeNode, refusal, refusingUrl } from "./support.js";
 
 const WRONG_HOST = { status: 403, body: { error: "this Host is not allowed; add it to rpc.hosts" } };
@@ -17,10 +17,10 @@ test("a refused host name is explained and not retried", async (context) => {
   await assert.rejects(client.call("node_status"), EXPLAINED);
   await assert.rejects(client.batch([{ method: "node_status" }]), EXPLAINED);
   await assert.rejects(submit([client], SIGNED), EXPLAINED);
-  await assert.rejects(fromAnyNode([client], (one) => one.call("node_status")), EXPLAINED);
+  await assert.rejects(Cluster.of([client], {}).run((one) => one.call("node_status")), EXPLAINED);
   assert.equal(node.requests.length, 4);
   const dead = new WitanClient(await refusingUrl(context));
-  await assert.rejects(fromAnyNode([dead, client], (one) => one.call("node_status"), 0), EXPLAINED);
+  await assert.rejects(Cluster.of([dead, client], {}).run((one) => one.call("node_status"), { retryForMs: 0 }), EXPLAINED);
 });
 
 test("a gateway's refusal leaves the outcome open, whatever follows", async (context) => {

@@ -358,7 +358,6 @@ test("a token goes to a WebSocket that can send it", async (context) => {
   const node = await telling(context, [{ seq: 1, type: "end" }]);
   let seen: string | undefined;
   node.sockets.on("connection", (_, request) => (seen = request.headers.authorization));
-  await assert.rejects(new WitanClient(node.url, { token: "t" }).subscribe("consensus_subscribe", {}), /token/);
   const webSocket = (url: string, token?: string) =>
     new WebSocket(url, { headers: { authorization: `Bearer ${token}` } });
   await all(await new WitanClient(node.url, { token: "t", webSocket }).subscribe("consensus_subscribe", {}));

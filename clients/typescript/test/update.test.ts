@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type Modify, OutcomeUnknownError, SecretKey, UpdateFailedError, Verifier, WitanClient } from "../dist/index.js";
 import { decodeSigned, slotOf, transactionId, update, utf8 } from "../dist/index.js";
-import { defaultLifetime } from "../dist/requests.js";
+import { lifetimes } from "../dist/requests.js";
 import { WITHOUT_TESTNET, fakeNode, refusal, result, testnet } from "./support.js";
 
 const options = { chain: new Uint8Array(32), signer: SecretKey.random(), keys: ["a", "b"] };
@@ -55,12 +55,11 @@ test("declining or throwing counts only on a strict read", async (t) => {
 });
 
 test("nothing is signed again while the outcome is unknown", async (t) => {
-  for (const script of [["hang up", "rejected BAD_SIGNATURE"], ["pending"]]) {
-    const { nodes, submitted } = await staleNode(t, ...script);
-    const error = await update(nodes, options, write).catch((thrown: unknown) => thrown);
-    assert.ok(error instanceof OutcomeUnknownError);
-    assert.deepEqual(submitted, script.map(() => error.signed.tx));
-  }
+  const script = ["pending", "hang up", "rejected BAD_SIGNATURE"];
+  const { nodes, submitted } = await staleNode(t, ...script);
+  const error = await update(nodes, options, write).catch((thrown: unknown) => thrown);
+  assert.ok(error instanceof OutcomeUnknownError);
+  assert.deepEqual(submitted, script.map(() => error.signed.tx));
 });
 
 test("a rejection after a lost response is retried with the same bytes", async (t) => {
@@ -116,6 +115,6 @@ test("concurrent updates across shards each apply once", { skip: WITHOUT_TESTNET
 test("the default lifetime grows with the base timeout", async (t) => {
   for (const [baseTimeoutMs, defaultMs] of [[100, 60_000], [2_000, 120_000], [24_000, 192_000]]) {
     const { url } = await fakeNode(t, (request) => result(request, { genesis: { parameters: { baseTimeoutMs, maxTxLifetimeMs: 384_000 } } }));
-    assert.equal(await defaultLifetime(new WitanClient(url)), defaultMs);
+    assert.equal((await lifetimes(new WitanClient(url))).defaultMs, defaultMs);
   }
 });

@@ -2,6 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
+import { MAX_TIMER_MS } from "../timer.js";
 
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
 
@@ -30,7 +31,7 @@ export function isolatedEnvironment(): Record<string, string | undefined> {
 /** Resolves to the standard output of a command that succeeds. */
 export function run(binary: string, args: string[], target: Target, timeoutMs: number, stdin: string | Uint8Array = ""): Promise<string> {
   const env = { ...isolatedEnvironment(), WITAN_DIR: target.dir, WITAN_NAME: target.name };
-  const limits = { timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: MAX_OUTPUT_BYTES } as const;
+  const limits = { timeout: Math.min(timeoutMs, MAX_TIMER_MS), killSignal: "SIGKILL", maxBuffer: MAX_OUTPUT_BYTES } as const;
   return new Promise((succeed, fail) => {
     const child = execFile(binary, args, { env, ...limits }, (error, stdout, stderr) => {
       if (error === null) return succeed(stdout);

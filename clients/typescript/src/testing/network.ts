@@ -5,10 +5,14 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type ClientOptions, WitanClient } from "../client.js";
+import { scopes } from "../endpoint.js";
+import { unsent } from "../errors.js";
 import { rejectUnknownFields } from "../fields.js";
 import { SecretKey } from "../keys.js";
 import { OnlineVerifier } from "../online.js";
 import { Verifier } from "../verifier.js";
+import type { WitanOptions } from "../witan-options.js";
+import { Witan } from "../witan.js";
 import { NetworkError, findBinary, run } from "./command.js";
 import { type Description, Supervisor } from "./supervisor.js";
 
@@ -41,6 +45,8 @@ export interface TemporaryNetwork extends AsyncDisposable {
   readonly description: Description;
   /** The options with which `lock`, `update`, `callContract` and the like sign as `keys[index]`. Default: 0. */
   account(index?: number): { chain: string; signer: SecretKey };
+  /** A new `Witan` of all nodes that signs as `keys[index]`, with a verifier. Default: 0. `revert` and `stop` close it. */
+  connect(index?: number, options?: Partial<WitanOptions>): Witan;
   /** A client of the first node. */
   client(options?: ClientOptions): WitanClient;
   /** A new verifier that trusts only the genesis. */
@@ -49,7 +55,10 @@ export interface TemporaryNetwork extends AsyncDisposable {
   cli(args: string[], stdin?: string | Uint8Array): Promise<string>;
   /** Saves the state, replacing any of this label. The nodes restart at the same URLs. */
   save(label: string): Promise<void>;
-  /** Returns to a saved state. The nodes restart at the same URLs. */
+  /**
+   * Returns to a saved state. The nodes restart at the same URLs. It first ends all that this process has under way at `urls`:
+   * every `Witan` is closed, and calls, retries and leases end.
+   */
   revert(label: string): Promise<void>;
   /** Resolves once the nodes and their files are gone. It may be called again. */
   stop(): Promise<void>;
@@ -83,11 +92,30 @@ function argumentsOf({ nodes, shards, engine, permissioned, args = [] }: Network
   return [...named.map(([name, value]) => `--${name}=${value}`), ...(permissioned ? ["--permissioned"] : []), ...args];
 }
 
+/** Ties the work that begins at these URLs to a new signal. Returns a function that ends it. */
+function openScope(urls: string[]): (why: string) => void {
+  const [scope, origins] = [new AbortController(), urls.map((url) => new URL(url).origin)];
+  origins.forEach((origin) => scopes.set(origin, scope.signal));
+  return (why) => {
+    origins.filter((origin) => scopes.get(origin) === scope.signal).forEach((origin) => scopes.delete(origin));
+    scope.abort(unsent(why, false));
+  };
+}
+
 function networkOf(supervisor: Supervisor, description: Description, genesis: unknown, execute: TemporaryNetwork["cli"]): TemporaryNetwork {
   const urls = description.nodes.map((node) => node.rpc);
   const keys = description.accounts.map((account) => new SecretKey(account.secret));
   let stopping: Promise<void> | undefined;
-  const stop = () => (stopping ??= supervisor.stop());
+  let endScope = openScope(urls);
+  const stop = () => {
+    endScope("the network is stopped");
+    return (stopping ??= supervisor.stop());
+  };
+  const account = (index = 0) => {
+    const signer = keys[index];
+    if (signer === undefined) throw new RangeError(`there is no account ${index}: the network has ${keys.length}`);
+    return { chain: description.chain, signer };
+  };
   const client = (options?: ClientOptions) => new WitanClient(urls[0] ?? "", options);
   const cli: TemporaryNetwork["cli"] = async (args, stdin) => {
     if (stopping) throw new NetworkError("the network is stopped");
@@ -100,16 +128,17 @@ function networkOf(supervisor: Supervisor, description: Description, genesis: un
     keys,
     directory: description.dir,
     description,
-    account(index = 0) {
-      const signer = keys[index];
-      if (signer === undefined) throw new RangeError(`there is no account ${index}: the network has ${keys.length}`);
-      return { chain: description.chain, signer };
-    },
+    account,
+    connect: (index, options) => new Witan({ nodes: urls, signer: account(index).signer, verifier: new Verifier(genesis), ...options }),
     client,
     verifier: () => new OnlineVerifier(new Verifier(genesis), client()),
     cli,
     save: async (label) => void (await cli(["testnet", "save", "--force", "--", label])),
-    revert: async (label) => void (await cli(["testnet", "revert", "--", label])),
+    async revert(label) {
+      endScope("the network was reverted: create a new client");
+      if (!stopping) endScope = openScope(urls);
+      await cli(["testnet", "revert", "--", label]);
+    },
     stop,
     [Symbol.asyncDispose]: stop,
   };
