@@ -35,7 +35,8 @@ class FakeNode:
     """Each method has a list of replies, of which the last repeats. A subscription's reply is its notifications."""
 
     def __init__(self, scripts):
-        self.scripts = {"chain_getGenesis": [{"genesis": GENESIS, "groups": GENESIS["groups"]}], **scripts}
+        genesis = {"genesis": GENESIS, "groups": GENESIS["groups"]}
+        self.scripts = {"chain_getGenesis": [genesis], "node_version": [{}], **scripts}
         self.requests = {method: [] for method in self.scripts}
 
     def reply(self, call):
@@ -69,7 +70,8 @@ class FakeNode:
         await stream.send_json({"jsonrpc": "2.0", "id": 1, "result": "s"})
         for seq, event in enumerate(events, 1):
             if event is SILENCE:
-                await stream.receive()
+                async for _ in stream:
+                    self.reply({"method": "node_version", "params": {}})
             else:
                 await stream.send_json({"params": {"subscription": "s", "result": {"seq": seq, **event}}})
         return stream

@@ -15,7 +15,7 @@ export PIP_QUIET=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 # The dependencies' wheels are kept, so that the installation tests need no package index.
 if ! cat "$pins" "$package/pyproject.toml" "$0" | cmp -s - "$venv/installed"; then
     python3 -m venv --clear "$venv"
-    "$venv/bin/pip" wheel --constraint "$pins" --wheel-dir "$venv/dependencies" hatchling trustme==1.2.1 pytest==9.2.0 "$package"
+    "$venv/bin/pip" wheel --constraint "$pins" --wheel-dir "$venv/dependencies" hatchling trustme==1.2.1 pytest==9.2.0 "${package}[keys]"
     rm "$venv"/dependencies/witan_client-*.whl
     "$venv/bin/pip" install --no-index "$venv"/dependencies/*.whl
     cat "$pins" "$package/pyproject.toml" "$0" >"$venv/installed"

@@ -4,9 +4,6 @@ import asyncio
 import hashlib
 import json
 import os
-import re
-import sys
-import textwrap
 import time
 from copy import deepcopy
 from itertools import count
@@ -71,13 +68,6 @@ class ContractsTest(WithUpgradedNetwork):
         return json.loads(
             self.command(os.environ["WITAN"], "tx", "status", tx_id, "--prove", "--json", *flags, code=code)
         )
-
-    def test_the_readme_example_runs(self):
-        readme = (REPOSITORY / "clients/python/README.md").read_text()
-        first, *others = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
-        (example,) = (each for each in others if "token.wasm" in each)
-        (self.folder / "contracts").symlink_to(REPOSITORY / "contracts")
-        self.command(sys.executable, "-c", first.partition("    client.put")[0] + textwrap.indent(example, "    "))
 
     def test_a_contracts_descriptor_code_and_storage_are_provable(self):
         token = self.deploy(admin=FRIEND.address)

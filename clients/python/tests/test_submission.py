@@ -4,7 +4,7 @@ from fakes import HANG_UP, WithFakes, error, signed_in, status
 from vectors import document
 from witan import OutcomeUnknownError, ProofError, Put, RpcError, SecretKey, TransactionFailedError, Verifier
 from witan.proofs.genesis import read_genesis
-from witan.signer import Signer
+from witan.signer import TransactionSigner
 
 
 class SubmissionTest(WithFakes):
@@ -45,7 +45,7 @@ class SubmissionTest(WithFakes):
         for base_ms, expected_ms in [(100, 60_000), (2_000, 120_000), (24_000, 192_000)]:
             parameters = {"baseTimeoutMs": base_ms, "maxTxLifetimeMs": 384_000}
             genesis = read_genesis(document("genesis") | {"parameters": parameters})
-            self.assertEqual(Signer(SecretKey.random(), genesis).lifetime_ms, expected_ms)
+            self.assertEqual(TransactionSigner(SecretKey.random(), genesis).lifetime_ms, expected_ms)
 
     async def test_only_a_node_can_confirm_an_expiry(self):
         client = self.client(await self.node(tx_submit=[HANG_UP]), retry_for=0)

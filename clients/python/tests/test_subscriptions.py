@@ -137,10 +137,11 @@ class SubscriptionsTest(WithFakes):
         with self.assertRaises(StopAsyncIteration):
             await reader
 
-    @patch("witan.transport.PING_INTERVAL_S", 0)
+    @patch("witan.transport.QUIET_S", 0.2)
+    @patch("witan.transport.STREAM_PATIENCE_S", 0.8)
     async def test_a_reader_that_polls_leaves_a_silent_node(self):
         silent = await self.streaming([progress(), SILENCE])
-        client = self.client(silent, await self.streaming([change(1)]), timeout=1)
+        client = self.client(silent, await self.streaming([change(1)]))
         async with await client.watch() as changes, asyncio.timeout(DEADLINE_S):
             event = None
             while event is None:

@@ -6,11 +6,13 @@ import os
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 
 import pytest
 
-from network import REPOSITORY, assert_removed, leftovers, wait_until_removed
-from witan import Force, ForceContract, RpcError
+from network import DEADLINE_S, REPOSITORY, assert_removed, leftovers, wait_until_removed
+from witan import Force, ForceContract, Put, RpcError, TransactionFailedError, VersionIs, WitanError
 from witan.testing import NetworkError, TemporaryNetwork
 
 HOLD = """
@@ -85,6 +87,48 @@ def test_a_watch_fails_after_a_revert_instead_of_skipping_the_repeated_heights()
             client.put("k", value)
         with pytest.raises(RpcError, match="abandoned"), client.watch("k", since=positions) as changes:
             next(changes)
+
+
+def test_a_revert_ends_the_leases_and_calls_of_the_last_test():
+    is_modifying, has_reverted = Event(), Event()
+
+    def modify(_):
+        is_modifying.set()
+        assert has_reverted.wait(DEADLINE_S)
+        return [Put("updated", "stale")]
+
+    async def left_behind():
+        client = network.async_client()
+        lease = await client.lock("async", ttl=3600)
+        waiter = asyncio.create_task(client.lock("async", ttl=3600))
+        network.cli("testnet", "stop", "n0")
+        write = asyncio.create_task(client.put("retried", "stale"))
+        await asyncio.wait([write], timeout=0.2)
+        return lease, [waiter, write]
+
+    with ThreadPoolExecutor() as threads, asyncio.Runner() as runner, TemporaryNetwork() as network:
+        client = network.client()
+        network.save("clean")
+        old = client.lock("lock", ttl=3600)
+        guard, update = old.guard, threads.submit(client.update, ["updated"], modify)
+        assert is_modifying.wait(DEADLINE_S)
+        async_lease, tasks = runner.run(left_behind())
+        try:
+            network.revert("clean")
+            network.cli("testnet", "start", "n0")
+        finally:
+            has_reverted.set()
+
+        new = client.lock("lock", ttl=3600)
+        assert (old.lost, async_lease.lost, old.wait_lost(DEADLINE_S)) == (True, True, True)
+        # Tokens repeat after a revert, but not in every run, so the guard must not name the old one at all.
+        assert guard != VersionIs("lock", old.token)
+        with pytest.raises(TransactionFailedError, match="CHECK_FAILED"):
+            client.transact([Put("guarded", "stale")], checks=[guard])
+        assert (old.release(), client.holder("lock").version) == (False, new.token)
+        runner.run(asyncio.wait(tasks, timeout=DEADLINE_S))
+        assert all(isinstance(call.exception(), WitanError) for call in [*tasks, update])
+        assert [entry.value for entry in client.get_many(["async", "retried", "updated"], strict=True)] == [None] * 3
 
 
 def test_the_outcomes_of_a_forks_forced_writes_verify(tmp_path):

@@ -16,11 +16,12 @@ from .errors import (
     QueryFailedError,
     RpcError,
     ScanExpiredError,
+    SigningError,
     TransactionFailedError,
     TransportError,
     WitanError,
 )
-from .keys import SecretKey, verify_signature
+from .keys import SecretKey, Signer, verify_signature
 from .lease import AsyncLease
 from .ops import (
     Absent,
@@ -111,6 +112,8 @@ __all__ = [
     "ScanExpiredError",
     "SecretKey",
     "SignedTransaction",
+    "Signer",
+    "SigningError",
     "Subscription",
     "ThreePhase",
     "Transaction",

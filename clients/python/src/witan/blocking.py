@@ -11,7 +11,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
 from .client import DEFAULT_RETRY_S, DEFAULT_TIMEOUT_S, AsyncClient
 from .contracts import ContractEvent
 from .entry import Entry
-from .keys import SecretKey
+from .keys import Signer
 from .lease import AsyncLease
 from .locks import DEFAULT_TTL_S
 from .loop_thread import Caller, LoopThread
@@ -43,9 +43,9 @@ class Client:
         self,
         nodes: str | Iterable[str],
         *,
-        key: SecretKey | None = None,
+        key: Signer | None = None,
         verifier: Verifier | None = None,
-        token: str | None = None,
+        token: str | Mapping[str, str] | None = None,
         tls: SSLContext | None = None,
         timeout: float = DEFAULT_TIMEOUT_S,
         retry_for: float = DEFAULT_RETRY_S,

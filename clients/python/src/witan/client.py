@@ -1,5 +1,6 @@
 """The asynchronous client, which the blocking one wraps."""
 
+import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -15,7 +16,7 @@ from .entry import Entry, entries_of
 from .errors import MalformedError, ProofError, QueryFailedError
 from .failover import Cluster
 from .governance import MAX_GRANTS, MAX_PROTECTED_PREFIXES
-from .keys import SecretKey
+from .keys import Signer
 from .lease import AsyncLease
 from .limits import MAX_OPS
 from .locks import DEFAULT_TTL_S, Locks
@@ -43,11 +44,11 @@ from .proofs.online import verify_online
 from .proofs.results import VerifiedEntry, VerifiedOutcome, VerifiedSlot
 from .proofs.verifier import Proof, Verifier
 from .scan import AsyncScan, Pages
-from .signer import Signer
-from .submission import NODE_WAIT_MS, Submission, Wait
+from .signer import CheckedSigner, TransactionSigner
+from .submission import NODE_WAIT_MS, Sign, Submission, Wait
 from .subscription import AsyncSubscription, Change
-from .transaction import SignedTransaction
-from .transport import Node
+from .transaction import SignedTransaction, Transaction
+from .transport import MAX_CONCURRENT_CALLS, Node, canonical_url
 
 DEFAULT_TIMEOUT_S = 15.0
 DEFAULT_RETRY_S = 30.0
@@ -61,18 +62,19 @@ S = TypeVar("S")
 class AsyncClient:
     """A client for one or more nodes of a network. Text in keys and values means its UTF-8, and times are seconds.
 
-    Writes need `key`. The `prove` methods need `verifier`, which also pins the chain that transactions are signed for.
-    All other results are taken from a node on trust. `timeout` limits one request, and `retry_for` is how long new
-    rounds of requests to all nodes may start. `tls` replaces the default certificate verification.
+    Writes need `key`, a `SecretKey` or another `Signer`. The `prove` methods need `verifier`, which also pins the chain
+    that transactions are signed for. All other results are taken from a node on trust. `token` is one bearer token for
+    all nodes, or maps URLs to their own. `timeout` limits one request, and `retry_for` is how long new rounds of
+    requests to all nodes may start. `tls` replaces the default certificate verification.
     """
 
     def __init__(
         self,
         nodes: str | Iterable[str],
         *,
-        key: SecretKey | None = None,
+        key: Signer | None = None,
         verifier: Verifier | None = None,
-        token: str | None = None,
+        token: str | Mapping[str, str] | None = None,
         tls: SSLContext | None = None,
         timeout: float = DEFAULT_TIMEOUT_S,
         retry_for: float = DEFAULT_RETRY_S,
@@ -80,10 +82,12 @@ class AsyncClient:
         urls = [nodes] if isinstance(nodes, str) else list(nodes)
         if not (urls and timeout > 0 and retry_for >= 0):
             raise ValueError("a client needs at least one node, a positive timeout and a non-negative retry_for")
-        if not (isinstance(key, SecretKey | None) and isinstance(verifier, Verifier | None)):
-            raise TypeError("key must be a SecretKey, and verifier a Verifier")
-        self._cluster = Cluster([Node(url, token, tls, timeout) for url in urls], retry_for)
-        self._key, self._verifier = key, verifier
+        if not isinstance(verifier, Verifier | None):
+            raise TypeError("verifier must be a Verifier")
+        tokens = _tokens_for(urls, token)
+        self._cluster = Cluster([Node(url, tokens.get(canonical_url(url)), tls, timeout) for url in urls], retry_for)
+        self._key, self._verifier = None if key is None else CheckedSigner(key, timeout), verifier
+        self._signing = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
         self._genesis: Genesis | None = None
         self._locks = Locks(self, self._cluster)
 
@@ -92,6 +96,14 @@ class AsyncClient:
         await self._locks.close()
         for node in self._cluster.nodes:
             await node.close()
+
+    def _forget_work(self) -> None:
+        """Ends all leases and calls in progress before a test network's revert, from any thread. New calls work."""
+        cluster, locks = self._cluster, self._locks
+        self._cluster = Cluster(cluster.nodes, cluster.retry_for)
+        self._locks = Locks(self, self._cluster)
+        cluster.is_reverted = True
+        locks.void_leases()
 
     async def __aenter__(self) -> Self:
         return self
@@ -192,7 +204,8 @@ class AsyncClient:
 
         Under three-phase commit, `wait="committed"` can return while the coordinator's shard is down.
         """
-        return await self.submit(await self.sign(ops, checks=checks, commit=commit), wait=wait)
+        cluster = self._cluster
+        return await Submission(cluster, await self._prepare(ops, (*checks, *commit_checks(commit))), wait).run()
 
     async def sign(
         self,
@@ -210,19 +223,27 @@ class AsyncClient:
         lifetime_ms, limit_ms = signer.lifetime_ms if lifetime is None else lifetime * 1000, signer.max_lifetime_ms
         if not 0 < lifetime_ms <= limit_ms:
             raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
-        checks, ops = (*checks, *commit_checks(commit)), tuple(ops)
-        if any(map(is_incomplete, ops)):
-            # Signing the draft validates it. Its signature is never sent.
-            draft = signer.sign(checks, estimate.with_zeros(ops), time.time() * 1000 + lifetime_ms).transaction
-            ops = await estimate.with_estimates(self._cluster, ops, draft)
-        return signer.sign(checks, ops, time.time() * 1000 + lifetime_ms)
+        draft = await self._draft(signer, ops, (*checks, *commit_checks(commit)))
+        async with self._signing:
+            return await signer.sign(draft, time.time() * 1000 + lifetime_ms)
 
-    async def _signer(self) -> Signer:
+    async def _prepare(self, ops: Iterable[Op], checks: Iterable[Check]) -> Sign:
+        """Validates a transaction, and returns the function that signs it."""
+        signer = await self._signer()
+        return partial(signer.sign, await self._draft(signer, ops, checks))
+
+    async def _draft(self, signer: TransactionSigner, ops: Iterable[Op], checks: Iterable[Check]) -> Transaction:
+        checks, ops = tuple(checks), tuple(ops)
+        if any(map(is_incomplete, ops)):
+            ops = await estimate.with_estimates(self._cluster, ops, signer.draft(checks, estimate.with_zeros(ops)))
+        return signer.draft(checks, ops)
+
+    async def _signer(self) -> TransactionSigner:
         if self._key is None:
             raise ValueError("signing needs a client with a key")
         if self._genesis is None:
             self._genesis = await self._read("chain_getGenesis", {}, self._parse_genesis)
-        return Signer(self._key, self._genesis)
+        return TransactionSigner(self._key, self._genesis)
 
     async def submit(self, signed: SignedTransaction, *, wait: Wait = "applied") -> Outcome:
         """Sends the same bytes to one node after another until the transaction reaches the stage `wait`.
@@ -419,3 +440,17 @@ class AsyncClient:
         if self._verifier and genesis.chain != self._verifier.chain:
             raise ProofError("WRONG_CHAIN", "the node belongs to another network than the verifier")
         return genesis
+
+
+def _tokens_for(urls: Sequence[str], token: str | Mapping[str, str] | None) -> Mapping[str, str | None]:
+    """Maps canonical URLs to their tokens. An error does not quote a mapping's key, which may be a token by mistake."""
+    if not all(isinstance(url, str) for url in urls):
+        raise TypeError("nodes must be a URL or a list of URLs")
+    if isinstance(token, str | None):
+        return dict.fromkeys(map(canonical_url, urls), token)
+    if not (isinstance(token, Mapping) and all(isinstance(text, str) for pair in token.items() for text in pair)):
+        raise TypeError("token must be a string, or a mapping from URLs to strings")
+    tokens = {canonical_url(url): text for url, text in token.items()}
+    if len(tokens) < len(token) or not tokens.keys() <= set(map(canonical_url, urls)):
+        raise ValueError("each key of token must be the URL of a different one of the nodes")
+    return tokens

@@ -30,6 +30,14 @@ class WitanError(Exception):
 
     retryable = False
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # The default would pass `args` to the constructor, but those of the subclasses take other arguments.
+        return _restore, (type(self), self.args), vars(self)
+
+
+def _restore(kind: type[WitanError], args: tuple[object, ...]) -> WitanError:
+    return kind.__new__(kind, *args)
+
 
 class RpcError(WitanError):
     """A node's error response. docs/rpc.md lists the codes and reasons."""
@@ -121,6 +129,10 @@ class QueryFailedError(WitanError):
 
 class ClockSkewError(WitanError):
     """A lock was given back, because block time is behind this clock by more than half of its TTL."""
+
+
+class SigningError(WitanError):
+    """A signer failed, timed out or returned an invalid signature, so nothing was sent. `__cause__` is its error."""
 
 
 class OutcomeUnknownError(WitanError):

@@ -31,7 +31,7 @@ from .parsing import from_decimal, items, optional, required, to_hex
 from .transaction import Transaction
 from .transport import Node
 
-# The wait for each further node's estimate. It counts against the transaction's lifetime.
+# The wait for each further node's estimate.
 _FURTHER_NODE_TIMEOUT_S = 2.0
 
 
@@ -76,8 +76,9 @@ async def _gather(cluster: Cluster, params: Mapping[str, Any], indexes: list[int
     for node in cluster.nodes:
         if node is first or _is_complete(estimates):
             continue
+        limit = min(node.timeout, _FURTHER_NODE_TIMEOUT_S)
         with suppress(WitanError):
-            _merge(estimates, parse(await node.call_within("contract_estimate", params, _FURTHER_NODE_TIMEOUT_S)))
+            _merge(estimates, parse(await node.call_within("contract_estimate", params, limit)))
     return estimates
 
 

@@ -4,10 +4,12 @@ import asyncio
 import random
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
 from itertools import count
 from typing import TypeVar
 
-from .errors import RpcError, TransportError, WitanError, is_abandoned
+from .errors import Code, RpcError, SigningError, TransportError, WitanError, is_abandoned
+from .liveness import FIRST_PATIENCE_S, SilenceError
 from .transport import Node
 
 FIRST_PAUSE_S = 0.05
@@ -42,7 +44,13 @@ class Cluster:
     def __init__(self, nodes: Sequence[Node], retry_for: float) -> None:
         self.nodes = nodes
         self.retry_for = retry_for
+        self.is_reverted = False
         self._current = 0
+
+    def require_current(self) -> None:
+        """Ends work that began before a test network's revert."""
+        if self.is_reverted:
+            raise RpcError(Code.ABANDONED, "a revert abandoned this call", {"reason": "ABANDONED"})
 
     async def run(
         self,
@@ -58,24 +66,33 @@ class Cluster:
         if after:
             start = self.nodes[(self.nodes.index(after) + 1) % len(self.nodes)]
         retry = retry or Retry(self.retry_for)
-        rounds = count()
+        rounds, started, patience = count(), time.monotonic(), FIRST_PATIENCE_S
         while True:
             errors = []
             first = self._current if start is None else self.nodes.index(start)
             for node in [*self.nodes[first:], *self.nodes[:first]]:
+                self.require_current()
                 try:
-                    result = await request(node)
+                    async with node.liveness.watch(patience) if len(self.nodes) > 1 else nullcontext():
+                        result = await request(node)
                 except WitanError as error:
-                    if is_abandoned(error):
+                    if is_abandoned(error) or isinstance(error, SigningError):
                         raise
                     errors.append(error)
                     continue
                 if errors and start is None:
                     self._current = self.nodes.index(node)
                 return result
-            if not retry.allows(errors):
+            if not (retry.allows(errors) or self._may_be_slow(errors, started)):
                 raise _most_relevant(errors)
+            if any(isinstance(error, SilenceError) for error in errors):
+                patience = min(2 * patience, max(node.timeout, FIRST_PATIENCE_S))
             await back_off(next(rounds), max(map(_retry_after, errors)))
+
+    def _may_be_slow(self, errors: Sequence[WitanError], started: float) -> bool:
+        """A slow link gets further rounds for the length of the timeout, however short `retry_for` is."""
+        was_left = any(isinstance(error, SilenceError) for error in errors)
+        return was_left and not any(map(_is_answer, errors)) and time.monotonic() < started + self.nodes[0].timeout
 
 
 def _is_answer(error: WitanError) -> bool:

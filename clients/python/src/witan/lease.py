@@ -13,6 +13,8 @@ RENEW_AFTER = 1 / 3
 # The last tenth of the TTL is for clock skew, and for the holder to stop.
 _MARGIN = 0.1
 _RETRY_DELAY_S = 0.05
+# No key reaches this version.
+_NO_VERSION = 2**128 - 1
 
 
 class AsyncLease:
@@ -37,7 +39,7 @@ class AsyncLease:
         It is also true after `release` and once the client is closed, and it never becomes false again.
         """
         # The clock counts too, because a blocked event loop delays the task.
-        if self._renewal.done() or monotonic() >= self._deadline():
+        if self._renewal.done() or self._key.is_reverted or monotonic() >= self._deadline():
             self._lost = True
         return self._lost
 
@@ -65,6 +67,13 @@ class AsyncLease:
         self._lost = self._closed = True
         self._renewal.cancel()
         await self.wait_lost()
+
+    def _void(self) -> None:
+        """Ends the lease for a revert, from any thread. Versions repeat after one, so the guard could pass again."""
+        # The guard changes in place, because callers may have kept it.
+        object.__setattr__(self.guard, "version", _NO_VERSION)
+        with suppress(RuntimeError):  # The event loop may be closed.
+            self._renewal.get_loop().call_soon_threadsafe(self._renewal.cancel)
 
     def _deadline(self) -> float:
         return self._term.end - self._ttl * _MARGIN

@@ -7,7 +7,7 @@ from time import monotonic, time
 from .errors import MalformedError, TransactionFailedError
 from .failover import Cluster
 from .ops import Absent, Check, Delete, Get, PutExpiring, Renew, VersionIs, to_ttl_ms
-from .signer import Signer
+from .signer import TransactionSigner
 from .submission import Submission
 
 NODE_TIMEOUT_S = 5.0
@@ -40,8 +40,12 @@ def is_check_failure(error: Exception) -> bool:
 
 
 class LockKey:
-    def __init__(self, cluster: Cluster, signer: Signer, name: str | bytes) -> None:
+    def __init__(self, cluster: Cluster, signer: TransactionSigner, name: str | bytes) -> None:
         self._cluster, self._signer, self.name = cluster, signer, name
+
+    @property
+    def is_reverted(self) -> bool:
+        return self._cluster.is_reverted
 
     async def claim(self, value: str | bytes, ttl: float, window: float) -> Term | None:
         """Creates the key within `window` seconds, and for at most as long. Returns None if it exists."""
@@ -67,7 +71,10 @@ class LockKey:
 
     async def delete(self, token: int) -> bool:
         """Returns whether the key still had this version."""
-        signed = self._signer.sign([VersionIs(self.name, token)], [Delete(self.name)], self._expiry_ms())
+        if self.is_reverted:
+            return False
+        draft = self._signer.draft([VersionIs(self.name, token)], [Delete(self.name)])
+        signed = await self._signer.sign(draft, self._expiry_ms())
         try:
             await Submission(self._cluster, signed, "committed", NODE_TIMEOUT_S).run()
         except TransactionFailedError as error:
@@ -82,7 +89,8 @@ class LockKey:
     async def _write(
         self, check: Check, op: PutExpiring | Renew, expiry_ms: float, node_timeout: float, first_timeout: float = inf
     ) -> Term:
-        signed, sent, wall = self._signer.sign([check], [op, Get(self.name)], expiry_ms), monotonic(), time()
+        signed = await self._signer.sign(self._signer.draft([check], [op, Get(self.name)]), expiry_ms)
+        sent, wall = monotonic(), time()
         reads = (await Submission(self._cluster, signed, "committed", node_timeout).run(first_timeout)).reads
         # A guard with version 0 would pass exactly when the lock is free.
         if len(reads) != 1 or reads[0].key != op.key or reads[0].version <= 0 or reads[0].expires_at_ms is None:

@@ -6,6 +6,7 @@ only if its caller still waits.
 
 import asyncio
 import random
+import threading
 from contextlib import suppress
 from math import inf
 from time import monotonic, time
@@ -39,6 +40,8 @@ class Locks:
     def __init__(self, client: "AsyncClient", cluster: Cluster) -> None:
         self._client, self._cluster = client, cluster
         self._leases: WeakSet[AsyncLease] = WeakSet()
+        # A revert comes from another thread.
+        self._leases_lock = threading.Lock()
         self._withdrawals: set[asyncio.Task[None]] = set()
 
     async def try_lock(
@@ -82,6 +85,11 @@ class Locks:
             async with asyncio.timeout(FIRST_WINDOW_S):
                 await asyncio.gather(*self._withdrawals, return_exceptions=True)
 
+    def void_leases(self) -> None:
+        with self._leases_lock:
+            for lease in self._leases:
+                lease._void()
+
     async def _claim_and_extend(
         self, key: LockKey, value: str | bytes, ttl: float, window: float, deadline: float
     ) -> AsyncLease | None:
@@ -118,8 +126,10 @@ class Locks:
             )
         if term.end - monotonic() < ttl / 3:
             return None
-        lease = AsyncLease(key, term)
-        self._leases.add(lease)
+        with self._leases_lock:
+            self._cluster.require_current()
+            lease = AsyncLease(key, term)
+            self._leases.add(lease)
         # If block time is ahead, the previous holder may still be acting. The claim's expiry bounds the lead.
         lead = min(claim.block_ms / 1000 - time(), window)
         try:
@@ -132,6 +142,7 @@ class Locks:
         """A plain read needs no quorum. A node that is cut off shows a lease forever, so its expiry counts too."""
         while True:
             await asyncio.sleep(random.uniform(*_POLL_S))
+            self._cluster.require_current()
             try:
                 entry = await self._client.get(name)
                 if entry.value is None or entry.has_expired(time() * 1000):

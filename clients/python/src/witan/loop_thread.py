@@ -4,9 +4,10 @@ import asyncio
 import os
 import threading
 from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
 from queue import SimpleQueue
 from typing import TypeVar
+
+from .threads import run_elsewhere
 
 T = TypeVar("T")
 
@@ -18,21 +19,7 @@ class Caller:
         self.jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
 
     async def call(self, callback: Callable[[], T]) -> T:
-        finished: Future[None] = Future()
-        result: Future[T] = Future()
-
-        def job() -> None:
-            if finished.set_running_or_notify_cancel():
-                try:
-                    result.set_result(callback())
-                except Exception as error:  # noqa: BLE001 - raised again below
-                    result.set_exception(error)
-                finished.set_result(None)
-
-        self.jobs.put(job)
-        # The result travels separately because an asyncio future cannot carry a StopIteration.
-        await asyncio.wrap_future(finished)
-        return result.result()
+        return await run_elsewhere(callback, self.jobs.put)
 
 
 class LoopThread:

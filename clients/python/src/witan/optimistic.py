@@ -9,7 +9,7 @@ from .errors import ConflictError, TransactionFailedError
 from .failover import back_off
 from .ops import Op, VersionIs
 from .outcome import CONFLICTS, Outcome
-from .submission import Wait
+from .submission import Submission, Wait
 
 if TYPE_CHECKING:
     from .client import AsyncClient
@@ -26,20 +26,21 @@ async def update(
         raise ValueError("an update needs at least one key and one attempt, and must wait for more than `accepted`")
     # The first read is a cheap plain one, which may be stale or torn across shards. Only a commit validates it, so any
     # other result is decided again on a strict read.
-    strict, failures = False, 0
+    strict, failures, cluster = False, 0, client._cluster
     while True:
+        cluster.require_current()
         entries = await client.get_many(keys, strict=strict)
         checks = [VersionIs(entry.key, entry.version) for entry in entries]
         try:
             ops = await _ops_for(entries, modify)
-            signed = await client.sign(ops, checks=checks) if ops else None
+            sign = await client._prepare(ops, checks) if ops else None
         except Exception:
             if strict:
                 raise
-            signed = None
-        if signed:
+            sign = None
+        if sign:
             try:
-                return await client.submit(signed, wait=wait)
+                return await Submission(cluster, sign, wait).run()
             except TransactionFailedError as error:
                 # This is the only error after which signing again cannot apply the update twice.
                 failures += 1

@@ -1,6 +1,8 @@
 """Submits the same bytes until a node reports their outcome."""
 
 import time
+from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from math import inf
 from typing import Literal, get_args
 
@@ -12,74 +14,105 @@ from .transaction import SignedTransaction
 from .transport import Node
 
 Wait = Literal["accepted", "committed", "sealed", "applied"]
+Sign = Callable[[], Awaitable[SignedTransaction]]
 
 NODE_WAIT_MS = 10_000
 MAX_EXPIRY_WAIT_S = 120.0
+# A transaction that has never left the client is signed again at this age, such as after a second node's queue.
+MAX_UNSENT_S = 1.0
 # Any other error can follow admission: a stopping node reports SYNCING for transactions that it has taken, and a
 # forwarding node reports MEMPOOL_FULL before all members have answered.
 _NOT_ADMITTED = (Code.REJECTED, Code.BAD_PARAMETER, Code.REQUEST_TOO_LARGE, Code.RATE_LIMITED, Code.UNAUTHORIZED)
 
 
 class Submission:
-    """With `node_timeout`, it is urgent: it skips the queue of calls, and gives each node only that many seconds."""
+    """`source` is a signed transaction, or a function that signs one as soon as it can be sent.
+
+    With `node_timeout`, it is urgent: it skips the queue of calls, and gives each node only that many seconds.
+    """
 
     def __init__(
-        self, cluster: Cluster, signed: SignedTransaction, wait: Wait, node_timeout: float | None = None
+        self, cluster: Cluster, source: SignedTransaction | Sign, wait: Wait, node_timeout: float | None = None
     ) -> None:
         if wait not in get_args(Wait):
             raise ValueError(f"wait must be one of {', '.join(get_args(Wait))}")
-        self._cluster, self._signed, self._wait = cluster, signed, wait
-        self._tx_id, self._node_timeout = signed.tx_id, node_timeout
-        self._params = {"tx": to_hex(bytes(signed)), "wait": wait, "timeoutMs": NODE_WAIT_MS}
+        self._cluster, self._source, self._wait, self._node_timeout = cluster, source, wait, node_timeout
         self._retry = Retry(cluster.retry_for)
-        self._in_doubt, self._first_timeout = False, inf
+        self._signed: SignedTransaction | None = None
+        self._signed_at = self._first_timeout = inf
+        self._sends = 0
+        self._in_doubt = False
 
     async def run(self, first_timeout: float = inf) -> Outcome:
         """`first_timeout` is a further limit for the first request of an urgent submission."""
         self._first_timeout = first_timeout
         try:
-            outcome = await self._cluster.run(self._attempt, self._retry)
+            signed, outcome = await self._cluster.run(self._attempt, self._retry)
         except WitanError as error:
             # One node's rejection does not undo another's admission.
-            if self._in_doubt:
+            if self._in_doubt and self._signed:
                 raise OutcomeUnknownError(self._signed) from error
+            if isinstance(error, TransportError):
+                error.sent = False
             raise
         if outcome.is_final and outcome.status != "committed":
-            raise TransactionFailedError(outcome, self._signed.transaction.checks)
+            raise TransactionFailedError(outcome, signed.transaction.checks)
         return outcome
 
-    async def _attempt(self, node: Node) -> Outcome:
+    async def _attempt(self, node: Node) -> tuple[SignedTransaction, Outcome]:
+        async with node.place if self._node_timeout is None else nullcontext():
+            signed = await self._transaction()
+            return signed, await self._submit(node, signed)
+
+    async def _transaction(self) -> SignedTransaction:
+        if self._signed is None:
+            # The wait in the queue does not count against the retries.
+            self._retry.deadline = time.monotonic() + self._cluster.retry_for
+        elif self._sends or time.monotonic() - self._signed_at < MAX_UNSENT_S:
+            return self._signed
+        self._signed = self._source if isinstance(self._source, SignedTransaction) else await self._source()
+        self._signed_at = time.monotonic()
+        return self._signed
+
+    async def _submit(self, node: Node, signed: SignedTransaction) -> Outcome:
+        tx_id, earlier_sends = signed.tx_id, self._sends
         try:
-            outcome = Outcome.from_json(await self._send(node), self._tx_id)
-        except WitanError as error:
+            outcome = Outcome.from_json(await self._send(node, signed), tx_id)
+        except BaseException as error:
             # A node says so only with evidence that the transaction never ran, so this covers earlier attempts too.
             if isinstance(error, RpcError) and (error.code, error.reason) == (Code.REJECTED, "EXPIRED"):
-                return Outcome(self._tx_id, "expired")
-            if _may_be_admitted(error):
-                self._doubt()
+                return Outcome(tx_id, "expired")
+            # Leaving a silent node arrives here as a cancellation.
+            if self._sends > earlier_sends and _may_be_admitted(error):
+                self._doubt(signed)
             raise
         if outcome.is_final or (self._wait == "accepted" and outcome.status != "unknown"):
             return outcome
-        self._doubt()
+        self._doubt(signed)
         raise TransportError(f"{node.url}: the transaction is still {outcome.status}")
 
-    async def _send(self, node: Node) -> object:
-        if self._node_timeout is None:
-            return await node.call("tx_submit", self._params, NODE_WAIT_MS / 1000)
-        limit, self._first_timeout = min(self._node_timeout, self._first_timeout), inf
-        return await node.call_within("tx_submit", self._params, limit)
+    async def _send(self, node: Node, signed: SignedTransaction) -> object:
+        params = {"tx": to_hex(bytes(signed)), "wait": self._wait, "timeoutMs": NODE_WAIT_MS}
+        limit = node.timeout + NODE_WAIT_MS / 1000
+        if self._node_timeout is not None:
+            limit, self._first_timeout = min(node.timeout, self._node_timeout, self._first_timeout), inf
+        return await node.call_within("tx_submit", params, limit, self._before_sending)
 
-    def _doubt(self) -> None:
+    def _before_sending(self) -> None:
+        self._cluster.require_current()
+        self._sends += 1
+
+    def _doubt(self, signed: SignedTransaction) -> None:
         """Extends the retries past the expiry, when any working node can tell the outcome."""
         if not self._in_doubt:
             self._in_doubt = self._retry.wait_for_unreachable = True
-            remaining = self._signed.transaction.expires_at_ms / 1000 - time.time()
+            remaining = signed.transaction.expires_at_ms / 1000 - time.time()
             self._retry.deadline = (
                 time.monotonic() + min(max(remaining, 0), MAX_EXPIRY_WAIT_S) + self._cluster.retry_for
             )
 
 
-def _may_be_admitted(error: WitanError) -> bool:
+def _may_be_admitted(error: BaseException) -> bool:
     if isinstance(error, RpcError):
         return error.code not in _NOT_ADMITTED or error.data.get("mayStillCommit") is True
     return error.sent if isinstance(error, TransportError) else True

@@ -13,7 +13,7 @@ from .limits import MAX_GROUP_IDS
 from .outcome import FINAL, STAGES
 from .parsing import items, optional, required
 from .positions import Position, later, missing_positions, to_json, without_ends
-from .transport import PING_INTERVAL_S, Node, Stream
+from .transport import Node, Stream
 
 _METHODS = (
     "chain_subscribeBlocks",
@@ -22,13 +22,15 @@ _METHODS = (
     "contract_subscribeEvents",
     "consensus_subscribe",
 )
+# A connection that lasted this long ended an outage.
+_STABLE_AFTER_S = 10.0
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class Change:
-    """A key's entry after a block that changed it. `expired` says that it is gone because its TTL ended.
+    """A key's `entry` after the block `height` of `group`. `expired` says that the key is gone because its TTL ended.
 
     `previous`, if requested, is what the key stored before the block, even if that had expired.
     """
@@ -160,7 +162,7 @@ class AsyncSubscription(Generic[T]):
                 if is_abandoned(error):
                     raise
                 # Connections that fail at once count as one outage, or a broken node would be retried forever.
-                if failures == 0 or time.monotonic() - started > PING_INTERVAL_S:
+                if failures == 0 or time.monotonic() - started > _STABLE_AFTER_S:
                     retry, failures = self._new_retry(), 0
                 elif failures >= len(self._cluster.nodes) and time.monotonic() >= retry.deadline:
                     raise

@@ -44,10 +44,14 @@ class Transaction:
         """Raises `TypeError` or `ValueError` if the transaction breaks a rule of docs/protocol.md."""
         if key.address != self.signer:
             raise ValueError("the key does not belong to the transaction's signer")
+        copy = self._validated()
+        return SignedTransaction(copy, key.sign(copy.signing_bytes()))
+
+    def _validated(self) -> "Transaction":
+        """Returns a copy, so a caller that later changes an argument cannot change what is resubmitted."""
         self._check_form()
         self._check_contract_ops()
-        # Decoding takes a copy, so a caller that later changes an argument cannot change what is resubmitted.
-        return SignedTransaction.from_bytes(encode(self) + key.sign(self.signing_bytes()))
+        return SignedTransaction.from_bytes(encode(self) + bytes(64)).transaction
 
     def _check_form(self) -> None:
         steps = (*self.checks, *self.ops)

@@ -3,26 +3,34 @@
 import asyncio
 import json
 import re
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from http import HTTPStatus
+from math import inf
 from ssl import SSLContext
+from types import SimpleNamespace
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
 import aiohttp
 
-from .errors import Code, MalformedError, RpcError, TransportError
+from .errors import Code, MalformedError, RpcError, TransportError, WitanError
 from .json_tokens import has_too_many_tokens
+from .liveness import Liveness
 from .parsing import optional, required
+from .resolver import Resolver
 
 MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 MAX_ERROR_CHARACTERS = 1024
 MAX_CONCURRENT_CALLS = 64
-# Nodes ping a WebSocket this often.
-PING_INTERVAL_S = 10.0
+# A quiet WebSocket is probed after the first time, and given up after the second.
+QUIET_S = 3.0
+STREAM_PATIENCE_S = 4.0
 _CLOSE_TIMEOUT_S = 1.0
-# A connection has one request in flight, so all can use the same id.
+# A connection has one request in flight, so all can use the same id. Only a WebSocket's probes need another.
 _ID = 1
+_PROBE_ID = 2
+_PROBE = "node_version"
 
 T = TypeVar("T")
 
@@ -35,26 +43,48 @@ class Node:
             raise ValueError("a token must be printable ASCII without spaces or line breaks")
         if not isinstance(tls, SSLContext | None):
             raise TypeError("tls must be an ssl.SSLContext")
-        self.url = url.rstrip("/") + "/"
+        self.url = canonical_url(url)
         self.timeout = timeout
         self._token, self._tls = token, tls
-        self._calls = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self.place = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self.liveness = Liveness(self.url, self._probe)
         self._session: aiohttp.ClientSession | None = None
         self._closed = False
 
     async def call(self, method: str, params: Mapping[str, Any], wait: float = 0) -> Any:
         """`wait` is how long the node was asked to hold the request, in seconds."""
-        async with self._calls:
-            return self.result_of(await self.guard(self._post(_request(method, params)), wait))
+        async with self.place:
+            return await self.call_within(method, params, self.timeout + wait)
 
-    async def call_within(self, method: str, params: Mapping[str, Any], limit: float) -> Any:
-        """Calls at once, however many calls are queued, and gives up after at most `limit` seconds."""
+    async def call_within(
+        self, method: str, params: Mapping[str, Any], limit: float, before_sending: Callable[[], None] = lambda: None
+    ) -> Any:
+        """Calls at once, however many calls are queued, and gives up after `limit` seconds.
 
-        async def post() -> Any:
-            async with asyncio.timeout(limit):
-                return await self._post(_request(method, params))
+        `before_sending` runs once there is a connection. Until then, the request cannot have reached the node.
+        """
+        is_sent = False
 
-        return self.result_of(await self.guard(post()))
+        def sending() -> None:
+            nonlocal is_sent
+            before_sending()
+            is_sent = True
+
+        try:
+            return self.result_of(await self.guard(self._post(_request(method, params), sending), limit))
+        except TransportError as error:
+            error.sent &= is_sent
+            raise
+
+    async def _probe(self) -> bool:
+        """Returns false if it cannot connect. `liveness` learns of a response as it does for any call."""
+        if self._closed:
+            return False
+        try:
+            await self.call_within(_PROBE, {}, self.timeout)
+        except WitanError as error:
+            return not isinstance(error, TransportError) or error.sent
+        return True
 
     async def subscribe(self, method: str, params: Mapping[str, Any]) -> "Stream":
         request = _request(method, params)
@@ -79,10 +109,10 @@ class Node:
         if self._session:
             await self._session.close()
 
-    async def guard(self, operation: Awaitable[T], wait: float = 0) -> T:
-        """Applies the timeout, and converts network errors."""
+    async def guard(self, operation: Awaitable[T], limit: float | None = None) -> T:
+        """Applies `limit`, by default the timeout, and converts network errors."""
         try:
-            async with asyncio.timeout(self.timeout + wait):
+            async with asyncio.timeout(self.timeout if limit is None else limit):
                 return await operation
         except aiohttp.ClientConnectorError as error:
             retryable = not isinstance(error, aiohttp.ClientConnectorCertificateError)
@@ -93,6 +123,7 @@ class Node:
         raise failure
 
     def result_of(self, response: Any) -> Any:
+        self.liveness.heard()
         if (error := optional(response, "error", dict)) is not None:
             raise self.error_of(error)
         if response.get("id") != _ID or "result" not in response:
@@ -112,14 +143,17 @@ class Node:
             raise RuntimeError("the client is closed")
         if self._session is None:
             authorization = {"Authorization": f"Bearer {self._token}"} if self._token else {}
+            trace = aiohttp.TraceConfig()
+            trace.on_request_headers_sent.append(_announce)
             self._session = aiohttp.ClientSession(
-                # A pool limit would let subscriptions starve calls, so `_calls` limits those instead.
-                connector=aiohttp.TCPConnector(limit=0, ssl=self._tls or True),
+                # A pool limit would let subscriptions starve calls, so `place` limits those instead.
+                connector=aiohttp.TCPConnector(limit=0, ssl=self._tls or True, resolver=Resolver()),
                 headers={"Accept-Encoding": "identity", **authorization},
                 auto_decompress=False,
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(),
                 middlewares=[self._check_status],
+                trace_configs=[trace],
             )
         return self._session
 
@@ -140,9 +174,11 @@ class Node:
                 self.result_of(await self._read(response))
         return response
 
-    async def _post(self, request: str) -> Any:
-        headers = {"Content-Type": "application/json"}
-        async with self._open_session().post(self.url, data=request, headers=headers) as response:
+    async def _post(self, request: str, sending: Callable[[], None]) -> Any:
+        headers, context = {"Content-Type": "application/json"}, {"sending": sending}
+        async with self._open_session().post(
+            self.url, data=request, headers=headers, trace_request_ctx=context
+        ) as response:
             return await self._read(response)
 
     async def _read(self, response: aiohttp.ClientResponse) -> dict[str, Any]:
@@ -176,12 +212,20 @@ class Stream:
 
     async def message(self) -> dict[str, Any]:
         while True:
-            frame = await self.node.guard(self._socket.receive(), PING_INTERVAL_S)
-            if frame.type is aiohttp.WSMsgType.TEXT:
-                return _json_object(frame.data, self.node.url)
-            if frame.type is not aiohttp.WSMsgType.PING:
+            frame = await self.node.guard(self._receive(), inf)
+            if frame.type is aiohttp.WSMsgType.PING:
+                await self.node.guard(self._socket.pong(frame.data))
+            elif frame.type is not aiohttp.WSMsgType.TEXT:
                 raise TransportError(f"{self.node.url}: the connection was lost")
-            await self.node.guard(self._socket.pong(frame.data))
+            elif (message := _json_object(frame.data, self.node.url)).get("id") != _PROBE_ID:
+                return message
+
+    async def _receive(self) -> aiohttp.WSMessage:
+        with suppress(TimeoutError):
+            return await self._socket.receive(QUIET_S)
+        async with asyncio.timeout(STREAM_PATIENCE_S):
+            await self._socket.send_str(_request(_PROBE, {}, _PROBE_ID))
+            return await self._socket.receive()
 
     async def notification(self) -> dict[str, Any]:
         """Returns the next notification without its `seq`, which means nothing on another connection."""
@@ -199,6 +243,16 @@ class Stream:
             return
 
 
+def canonical_url(url: str) -> str:
+    return url.rstrip("/") + "/"
+
+
+async def _announce(_session: aiohttp.ClientSession, trace: SimpleNamespace, _request: object) -> None:
+    """aiohttp calls this before it writes a request's first byte."""
+    if trace.trace_request_ctx:
+        trace.trace_request_ctx["sending"]()
+
+
 def _is_valid(url: str) -> bool:
     try:
         parts = urlsplit(url)
@@ -208,8 +262,8 @@ def _is_valid(url: str) -> bool:
     return has_server and not re.search(r"[@?#\s]", url)
 
 
-def _request(method: str, params: Mapping[str, Any]) -> str:
-    return json.dumps({"jsonrpc": "2.0", "id": _ID, "method": method, "params": dict(params)}, allow_nan=False)
+def _request(method: str, params: Mapping[str, Any], number: int = _ID) -> str:
+    return json.dumps({"jsonrpc": "2.0", "id": number, "method": method, "params": dict(params)}, allow_nan=False)
 
 
 def _json_object(body: str | bytearray, url: str) -> dict[str, Any]:

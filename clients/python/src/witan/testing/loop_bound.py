@@ -1,7 +1,7 @@
 """Closes an asyncio client from outside its event loop, which may end before or after the test's fixtures."""
 
 import asyncio
-from concurrent.futures import ThreadPoolExecutor
+import threading
 
 from ..client import AsyncClient
 
@@ -22,8 +22,9 @@ class LoopBound:
         self._loop.call_soon_threadsafe(self._task.cancel)
         if not self._loop.is_running():
             # This thread may be running another loop.
-            with ThreadPoolExecutor(1) as thread:
-                thread.submit(self._loop.run_until_complete, self._closed()).result()
+            thread = threading.Thread(target=self._loop.run_until_complete, args=[self._closed()])
+            thread.start()
+            thread.join()
 
     async def _hold(self) -> None:
         async with self._client:

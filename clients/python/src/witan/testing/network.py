@@ -48,6 +48,7 @@ class TemporaryNetwork:
             options.append("--permissioned")
         self._binary, self._timeout = find_binary(binary), timeout
         supervisor = Supervisor(self._binary, [*options, *args], timeout)
+        self._clients: list[AsyncClient] = []
         self._cleanup = ExitStack()
         self._cleanup.callback(supervisor.stop)
         self._stop = weakref.finalize(self, self._cleanup.close)
@@ -61,12 +62,15 @@ class TemporaryNetwork:
 
     def client(self, account: int = 0, **options: Any) -> Client:
         """Connects `keys[account]` to all nodes, with a verifier and these options of `Client`. `stop` closes it."""
-        return self._cleanup.enter_context(Client(self.urls, **self._client_options(account) | options))
+        client = self._cleanup.enter_context(Client(self.urls, **self._client_options(account) | options))
+        self._clients.append(client._inner)
+        return client
 
     def async_client(self, account: int = 0, **options: Any) -> AsyncClient:
         """Like `client`, for the running event loop. `stop` or the end of that loop closes it."""
         client = AsyncClient(self.urls, **self._client_options(account) | options)
         self._cleanup.callback(LoopBound(client).close)
+        self._clients.append(client)
         return client
 
     def cli(self, *args: Argument, stdin: str | bytes = b"") -> str:
@@ -80,7 +84,13 @@ class TemporaryNetwork:
         self.cli("testnet", "save", "--force", "--", label)
 
     def revert(self, label: str) -> None:
-        """Returns to a saved state. The nodes restart at the same URLs."""
+        """Returns to a saved state. The nodes restart at the same URLs.
+
+        The clients of `client` and `async_client` stay usable, but their earlier work cannot reach the new state: calls
+        in progress, scans and subscriptions fail, leases are lost, and their guards fail.
+        """
+        for client in self._clients:
+            client._forget_work()
         self.cli("testnet", "revert", "--", label)
 
     def stop(self) -> None:
