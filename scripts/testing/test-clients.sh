@@ -47,7 +47,17 @@ requirements=$root/clients/python/requirements.txt
     fi
 ) 9>"$clients_cache/lock"
 
-(cd "$package" && npm run --silent pretest)
+# A user's project, with the package as npm packs it and the oldest TypeScript that its README names. Packing builds the package.
+cd "$place"
+echo '{"private": true}' >package.json
+(cd "$package" && npm pack --silent --pack-destination "$place" >/dev/null && node_modules/.bin/tsc -p test)
+npm install --silent --no-audit --no-fund --prefer-offline ./witan-client-*.tgz typescript@5.2.2
+cat >types.mts <<'EOF'
+import { Witan } from "witan-client";
+import { startNetwork } from "witan-client/testing";
+export const text: string | undefined = (await new Witan({ nodes: (await startNetwork()).urls }).get("key")).text;
+EOF
+node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext types.mts
 
 "$witan" testnet up --seed "${WITAN_TEST_SEED:-0}" -n 4 -s 2 --permissioned --group-engines 2=raft -d --port-base 0 --dir "$place/.witan" >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
 
@@ -57,7 +67,7 @@ for operator in 0 1; do
 done
 
 # Two files at a time, because those with a network of their own mostly wait.
-TMPDIR=$place WITAN_BINARY=$witan WITAN_TESTNET=$place/.witan/local/testnet.json \
+TMPDIR=$place WITAN_PROJECT=$place WITAN_BINARY=$witan WITAN_TESTNET=$place/.witan/local/testnet.json \
     sh "$root/scripts/testing/node-test.sh" "$package" --test-concurrency=2 "$package"/build/*.test.js
 
 # The examples, as somebody would follow docs/clients.md: the package that npm packs, in a folder beside the network's.
@@ -69,10 +79,6 @@ for language, name in [("js", "example.mjs"), ("python", "example.py")]:
     open(f"{sys.argv[2]}/{name}", "w").write(code)
 EOF
 cmp "$place/example.py" "$root/clients/python/example.py"
-cd "$place"
-echo '{"private": true}' >package.json
-(cd "$package" && npm pack --silent --pack-destination "$place") >/dev/null
-npm install --silent --no-audit --no-fund --prefer-offline ./witan-client-*.tgz
 
 # says PATTERN COMMAND...: the command succeeds, and one line of what it says is of the pattern.
 says() {
@@ -84,14 +90,6 @@ says() {
 }
 says "hello at height [0-9]* (trust: quorum)" node example.mjs
 says "hello [0-9]*" "$venv/bin/python" example.py
-
-# The test that the package's README prints, in the same project.
-python3 - "$package/README.md" >counter.test.mjs <<'EOF'
-import re, sys
-print(re.search(r"\n## Testing\n.*?```js\n(.*?)```", open(sys.argv[1]).read(), re.S)[1], end="")
-EOF
-cp "$root/contracts/examples/wasm/counter.wasm" .
-says "# pass 1" env WITAN_BINARY="$witan" node --test --test-timeout=120000 --test-reporter=tap counter.test.mjs
 
 # The Rust program that docs/clients.md names writes, reads, and follows its transaction to the end.
 if [ -n "$hello" ]; then

@@ -27,6 +27,8 @@ export interface RunOptions {
   isFinal?: (error: unknown) => boolean;
   /** Whether another round follows one with these errors. It replaces `mayPass` and `retryForMs`. */
   retries?: (errors: unknown[]) => boolean;
+  /** The time left for the request. No attempt after the first starts later, and no pause lasts longer. */
+  leftMs?: (() => number) | undefined;
 }
 
 export const DEFAULT_RETRY_MS = 30_000;
@@ -71,7 +73,7 @@ export class Cluster {
 
   /** Returns the first success. Even a permanent error may be one node's alone, so each round tries them all. */
   async run<T>(request: Request<T>, options: RunOptions = {}): Promise<T> {
-    const { signal, first, isFinal, retryForMs = this.retryForMs } = options;
+    const { signal, first, isFinal, leftMs = () => Infinity, retryForMs = this.retryForMs } = options;
     let deadline: number | undefined;
     const timed: Request<T> = (client, call) => {
       deadline ??= performance.now() + retryForMs;
@@ -90,10 +92,12 @@ export class Cluster {
           this.closed?.throwIfAborted();
           if (isAbandoned(error) || isFinal?.(error)) throw error;
           errors.push(error);
+          if (leftMs() <= 0) break;
         }
       }
       if (!retries(errors)) throw mostRelevant(errors);
-      await this.backOff(round, signal, Math.max(...errors.map(retryAfterMs)));
+      await sleep(Math.min(Math.max(pauseMs(round), ...errors.map(retryAfterMs)), leftMs()), signal, this.closed);
+      if (leftMs() <= 0) throw mostRelevant(errors);
     }
   }
 
@@ -114,11 +118,14 @@ export class Cluster {
     }
   }
 
-  /** Exponential backoff with full jitter. */
-  backOff(attempt: number, signal?: AbortSignal, atLeastMs = 0): Promise<void> {
-    const pause = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS);
-    return sleep(Math.max(pause, atLeastMs), signal, this.closed);
+  backOff(attempt: number, signal?: AbortSignal): Promise<void> {
+    return sleep(pauseMs(attempt), signal, this.closed);
   }
+}
+
+/** Exponential backoff with full jitter. */
+function pauseMs(attempt: number): number {
+  return Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS);
 }
 
 export function scopeOf(clients: WitanClient[]): AbortSignal | undefined {

@@ -78,7 +78,8 @@ class Submission {
       return await this.#cluster.run((client, call) => this.#attempt(client, call), {
         signal,
         lane: () => lane ?? (this.#startedAt === undefined ? "normal" : "prompt"),
-        isFinal: (error) => this.#cannotSign || this.#isFinal(error) || (isStrict === true && this.#leftMs() <= 0),
+        isFinal: (error) => this.#cannotSign || this.#isFinal(error),
+        leftMs: isStrict ? () => this.#leftMs() : undefined,
         retries: (errors) => this.#leftMs() > 0 && this.#mayPass(errors),
       });
     } catch (error) {

@@ -58,7 +58,7 @@ describe("on a network of two shards", { skip }, () => {
     const events = await witan.watchEvents(contract);
     const { output, outcome, events: [data] } = await witan.callContract(contract, "increment", { wait: "sealed" });
     assert.deepEqual((await events.next()).value.data, data);
-    assert.deepEqual([(await witan.queryContract(contract, "get")).output, (await witan.proveOutcome(outcome.txId)).calls[0]?.output], [output, output]);
+    assert.deepEqual([(await witan.queryContract(contract, "count")).output, (await witan.proveOutcome(outcome.txId)).calls[0]?.output], [output, output]);
     await assert.rejects(witan.callContract(contract, "missing"), (error) => error instanceof TransactionFailedError && error.failedCall?.op === 0);
     await witan.upgradeContract(contract, code, { admin: null });
     assert.deepEqual([(await witan.getContract(contract))?.admin, await witan.getContract(SecretKey.random().address)], [null, undefined]);
