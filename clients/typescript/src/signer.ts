@@ -2,10 +2,11 @@
 
 import { addressOf } from "./account.js";
 import { type Bytes, isBytes } from "./bytes.js";
-import { type Signed, signedWith, transactionSigningBytes } from "./transaction.js";
+import { SecretKey } from "./keys.js";
+import { type Signed, assemble, signedWith, transactionSigningBytes } from "./transaction.js";
 import type { Transaction } from "./wire.js";
 
-/** Anything that makes Ed25519 signatures (RFC 8032, without prehashing). A `SecretKey` is one. Each signature is verified. */
+/** Anything that makes Ed25519 signatures (RFC 8032, without prehashing). A `SecretKey` is one; the signatures of others are verified. */
 export interface Signer {
   /** The 32 bytes of the public key. */
   readonly publicKey: Uint8Array;
@@ -39,8 +40,30 @@ export function accountOf(signer: Signer): string {
   return addressOf(signer.publicKey);
 }
 
+let lastTurn: Promise<void> = Promise.resolve();
+
+/**
+ * Resolves in a task of its own. Signing takes milliseconds, so a burst would otherwise hold up its own first requests, and all
+ * probes and renewals. A message is used because background tabs delay timers.
+ */
+export function ownTurn(): Promise<void> {
+  if (globalThis.MessageChannel === undefined) return lastTurn;
+  const nextTask = (resume: () => void) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => {
+      port1.close();
+      resume();
+    };
+    port2.postMessage(null);
+  };
+  return (lastTurn = lastTurn.then(() => new Promise(nextTask)));
+}
+
 export async function signWith(built: Transaction, signer: Signer): Promise<Signed> {
-  const returned: Bytes | ArrayBuffer = await signer.sign(transactionSigningBytes(built));
+  const message = transactionSigningBytes(built);
+  // Verifying takes twice as long as signing, and this package's own key needs no check.
+  if (signer instanceof SecretKey && signer.sign === SecretKey.prototype.sign) return assemble(built, message, signer.sign(message));
+  const returned: Bytes | ArrayBuffer = await signer.sign(message);
   const signature = returned instanceof ArrayBuffer ? new Uint8Array(returned) : returned;
   if (!isBytes(signature) || signature.length !== 64) throw new TypeError("the signer did not return the 64 bytes of an Ed25519 signature");
   return signedWith(built, signature);

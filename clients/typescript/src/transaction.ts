@@ -262,6 +262,11 @@ export function signedWith(built: Transaction, signature: Bytes): Signed {
   if (!verifySignature(publicKeyOf(built.signer), message, fixedBytes(signature, 64, "signature"))) {
     throw new TypeError(`the signature does not match the signer ${built.signer}`);
   }
+  return assemble(built, message, signature);
+}
+
+/** @internal Joins a transaction, its signing bytes and a signature that is known to be valid. */
+export function assemble(built: Transaction, message: Bytes, signature: Bytes): Signed {
   const tx = toHex(encode(signedTransaction, { transaction: built, signature }));
   return { txId: toHex(sha256(message)), tx, expiresAtMs: Number(built.expiresAtMs) };
 }

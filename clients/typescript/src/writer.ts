@@ -9,7 +9,7 @@ import { TransportError } from "./errors.js";
 import { estimateOps } from "./estimate.js";
 import type { SecretKey } from "./keys.js";
 import { type Lifetimes, lifetimes } from "./requests.js";
-import { type Signer, accountOf, signWith } from "./signer.js";
+import { type Signer, accountOf, ownTurn, signWith } from "./signer.js";
 import { MAX_NODE_WAIT_MS, NODE_WAIT_MS, type Patience, type Plan, type Status, deliver, hasExpired } from "./submission.js";
 import { type CheckInput, type OpInput, type Signed, type TransactionInput, transaction } from "./transaction.js";
 import { OutcomeUnknownError, TransactionFailedError, UpdateFailedError } from "./write-errors.js";
@@ -108,7 +108,10 @@ export class Writer {
     input.ops = await estimateOps(input, this.cluster, { signal, timeoutMs, retryForMs });
     const lifetime = lifetimeMs ?? (await this.lifetimes()).defaultMs;
     const draft = transaction(input);
-    return () => signWith({ ...draft, expiresAtMs: BigInt(Math.floor(expiresAtMs ?? Date.now() + lifetime)) }, this.#signer);
+    return async () => {
+      if (this.#settings.lane === undefined) await ownTurn();
+      return signWith({ ...draft, expiresAtMs: BigInt(Math.floor(expiresAtMs ?? Date.now() + lifetime)) }, this.#signer);
+    };
   }
 
   settle(prepared: Plan["transaction"], wait: Wait, timing: Timing = {}): Promise<Settled> {

@@ -44,6 +44,14 @@ test("a write is signed only once it has a place, and closing leaves only sent o
   await assert.rejects(witan.get("a"), /the client is closed/);
 });
 
+test("the signatures of a burst let other work run between them", async () => {
+  const [node, sentBefore] = [heldNode(() => false), [] as number[]];
+  const sign = (message: Uint8Array) => (sentBefore.push(node.calls.length), signer.sign(message));
+  const witan = new Witan({ nodes: node.url, fetch: node.fetch, signer: { publicKey: signer.publicKey, sign } });
+  await Promise.all(["a", "b", "c"].map((key) => witan.delete(key)));
+  assert.deepEqual(sentBefore, [1, 2, 3]);
+});
+
 test("bytes that aged without leaving are signed anew, and bytes that left never are", async (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   for (const [code, distinct] of [["ECONNREFUSED", 2], ["ECONNRESET", 1]] as const) {
