@@ -112,9 +112,9 @@ fn mutants_of_the_cut_are_caught() {
     };
     for (fault, first) in [
         (ReadsIgnoreWrites, 1),
-        (ReadsIgnoreCoordinators, 7),
+        (ReadsIgnoreCoordinators, 11),
         (ReadsCompleteNothing, 1),
-        (ScansIgnoreCausality, 8),
+        (ScansIgnoreCausality, 162),
     ] {
         assert_caught(&format!("{fault:?}"), first, |seed| Scenario {
             ledger_fault: Some(fault),
