@@ -36,7 +36,11 @@ build_typescript() {
     fi
     ln -s "$package/node_modules" "$place/node_modules"
     cp "$package/package.json" "$root/clients/cases/drivers/typescript_driver.mjs" "$place"
-    "$package/node_modules/.bin/esbuild" "$package/src/**/*.ts" --outdir="$place/dist" --target=es2022 --log-level=error
+    esbuild=$package/node_modules/.bin/esbuild
+    "$esbuild" "$package/src/**/*.ts" --outdir="$place/dist" --target=es2022 --log-level=error
+    # One file starts in half the time.
+    "$esbuild" "$place/typescript_driver.mjs" --outfile="$place/bundle.mjs" --bundle --platform=node --format=esm \
+        --external:ws --log-level=error
 }
 
 case " $* " in
@@ -50,4 +54,4 @@ cp -R "$root/clients/python/src" "$place/python"
 "$cache/venv/bin/python" -m compileall -q "$place/python"
 
 TMPDIR=$place PYTHONPATH=$place/python "$cache/venv/bin/python" "$root/clients/cases/run_cases.py" \
-    --witan "$witan" --rust "$rust" --typescript "$place/typescript_driver.mjs" "$@"
+    --witan "$witan" --rust "$rust" --typescript "$place/bundle.mjs" "$@"

@@ -29,7 +29,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--witan", required=True, help="the witan binary")
     parser.add_argument("--rust", required=True, help="the Rust driver")
-    parser.add_argument("--typescript", required=True, help="the TypeScript driver, in a build of its package")
+    parser.add_argument("--typescript", required=True, help="the bundled TypeScript driver")
     parser.add_argument("-k", dest="pattern", default="", help="run only the cases whose name contains this text")
     parser.add_argument("clients", nargs="*", metavar="CLIENT", help=f"any of {', '.join(CLIENTS)}; by default all")
     arguments = parser.parse_intermixed_args()

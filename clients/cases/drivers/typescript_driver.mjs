@@ -1,4 +1,4 @@
-// Drives the TypeScript client. run.sh copies this file into a build of the package.
+// Drives the TypeScript client. run.sh bundles this file with a build of the package.
 
 import { createInterface } from "node:readline";
 import { OutcomeUnknownError, SecretKey, Witan } from "witan-client";
