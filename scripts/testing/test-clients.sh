@@ -48,16 +48,15 @@ requirements=$root/clients/python/requirements.txt
 ) 9>"$clients_cache/lock"
 
 # A user's project, with the package as npm packs it and the oldest TypeScript that its README names. Packing builds the package.
-cd "$place"
-echo '{"private": true}' >package.json
+echo '{"private": true}' >"$place/package.json"
 (cd "$package" && npm pack --silent --pack-destination "$place" >/dev/null && node_modules/.bin/tsc -p test)
-npm install --silent --no-audit --no-fund --prefer-offline ./witan-client-*.tgz typescript@5.2.2
-cat >types.mts <<'EOF'
+(cd "$place" && npm install --silent --no-audit --no-fund --prefer-offline ./witan-client-*.tgz typescript@5.2.2)
+cat >"$place/types.mts" <<'EOF'
 import { Witan } from "witan-client";
 import { startNetwork } from "witan-client/testing";
 export const text: string | undefined = (await new Witan({ nodes: (await startNetwork()).urls }).get("key")).text;
 EOF
-node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext types.mts
+(cd "$place" && node_modules/.bin/tsc --noEmit --strict --target es2022 --module nodenext types.mts)
 
 "$witan" testnet up --seed "${WITAN_TEST_SEED:-0}" -n 4 -s 2 --permissioned --group-engines 2=raft -d --port-base 0 --dir "$place/.witan" >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
 
@@ -79,6 +78,7 @@ for language, name in [("js", "example.mjs"), ("python", "example.py")]:
     open(f"{sys.argv[2]}/{name}", "w").write(code)
 EOF
 cmp "$place/example.py" "$root/clients/python/example.py"
+cd "$place"
 
 # says PATTERN COMMAND...: the command succeeds, and one line of what it says is of the pattern.
 says() {

@@ -19,7 +19,9 @@ import { type Testnet, testnet } from "./support.js";
 export async function startNetwork(t: TestContext, { nodes = 4, movesSlots = false } = {}) {
   const { pid } = JSON.parse(readFileSync(testnet().path, "utf8")).nodes[0];
   const folder = mkdtempSync(join(tmpdir(), "witan-epochs-"));
-  const witan = (command: string) => promisify(execFile)(`/proc/${pid}/exe`, command.split(" "), { cwd: folder });
+  // Without WITAN_DIR, the CLI could find the shared network's directory in a parent folder.
+  const env = { ...process.env, WITAN_DIR: join(folder, ".witan") };
+  const witan = (command: string) => promisify(execFile)(`/proc/${pid}/exe`, command.split(" "), { cwd: folder, env });
   t.after(async () => {
     await witan("testnet down");
     rmSync(folder, { recursive: true });
