@@ -5,7 +5,7 @@ mod members;
 
 use crate::error::CliError;
 use crate::output::Output;
-use credentials::ReadOnce;
+use credentials::{ReadOnce, Tokens};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use witan_rpc::{ClientOptions, TrustRoots, redact_url};
@@ -20,7 +20,7 @@ pub(crate) struct Global {
     /// Print the result as JSON instead of text
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// Node URL; repeatable for commands that query several nodes [default: a local node]
+    /// Node URL; repeat it to fail over to further nodes [default: the local network]
     #[arg(
         long,
         global = true,
@@ -37,7 +37,7 @@ pub(crate) struct Global {
     /// The long names of the flags on the command line
     #[arg(skip)]
     pub(crate) typed: Vec<String>,
-    /// File with the bearer token, for nodes that require one
+    /// File with the bearer token, or with a line `URL TOKEN` for each node
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_TOKEN_FILE", hide_env_values = true)]
     #[arg(help_heading = CONNECTION)]
     pub(crate) rpc_token: Option<PathBuf>,
@@ -62,7 +62,7 @@ pub(crate) struct Context {
     rpc: Vec<String>,
     rpc_is_typed: bool,
     typed: Vec<String>,
-    rpc_token: ReadOnce<String>,
+    rpc_token: ReadOnce<Tokens>,
     rpc_ca: ReadOnce<TrustRoots>,
     dir: PathBuf,
     name: String,
@@ -135,12 +135,12 @@ impl Context {
         Ok(())
     }
 
-    /// The bearer token to show, if there is one.
+    /// The bearer token that all nodes share, if there is one.
     ///
     /// # Errors
     /// If its file can't be read.
     pub(crate) fn rpc_token(&self) -> Result<Option<String>, CliError> {
-        self.rpc_token.get(credentials::read_token)
+        Ok(self.rpc_token.get(credentials::read_tokens)?.and_then(Tokens::shared))
     }
 
     /// Returns the certificates of `--rpc-ca`, if it is given.
@@ -156,7 +156,8 @@ impl Context {
     /// # Errors
     /// If the file of `--rpc-token` or `--rpc-ca` can't be used.
     pub(crate) fn client_options(&self) -> Result<ClientOptions, CliError> {
-        Ok(ClientOptions::default().token(self.rpc_token()?.as_deref()).roots(self.rpc_roots()?))
+        let tokens = self.rpc_token.get(credentials::read_tokens)?;
+        Ok(tokens.map(|tokens| tokens.options()).unwrap_or_default().roots(self.rpc_roots()?))
     }
 
     /// The RPC addresses that the command line or the environment names. They may hold passwords: print them through `redact_url`.
@@ -185,6 +186,20 @@ impl Context {
             _ => false,
         };
         is_meant.then_some(network)
+    }
+
+    /// The RPC addresses to try in turn: all of `--rpc`, or else the running nodes of the local network.
+    ///
+    /// # Errors
+    /// If there are none.
+    pub(crate) fn rpc_urls(&self) -> Result<Vec<String>, CliError> {
+        if self.rpc.len() > 1 {
+            return Ok(self.rpcs().map(str::to_owned).collect());
+        }
+        let first = self.rpc_url()?;
+        let mut others = self.whole_network().as_ref().map(running_urls).unwrap_or_default();
+        others.retain(|url| *url != first);
+        Ok(std::iter::once(first).chain(others).collect())
     }
 
     /// The RPC address to talk to: `--rpc`, else a running node of the local network, the one in WITAN_RPC before others.
@@ -243,6 +258,15 @@ impl Context {
             }
         }
     }
+}
+
+/// The RPC addresses of a network's running nodes, validators first. The port of a stopped node may belong to another
+/// network.
+pub(crate) fn running_urls(network: &Network) -> Vec<String> {
+    let nodes = network.description().nodes.iter();
+    let mut running: Vec<_> = nodes.filter(|node| network.is_running(&node.name)).collect();
+    running.sort_by_key(|node| !node.validator);
+    running.into_iter().map(|node| node.rpc.clone()).collect()
 }
 
 #[cfg(test)]

@@ -15,19 +15,27 @@
 
 mod bounds;
 mod contracts;
+mod delivery;
 mod endpoint;
+mod error;
+mod failover;
 mod failure;
 mod faults;
 mod lease;
 mod membership;
+mod node;
 mod options;
 mod raw;
+mod submission;
 mod subscriber;
 mod tls;
 mod transport;
+mod watchdog;
 mod writer;
 
 pub use endpoint::redact_url;
+pub use error::ClientError;
+pub use failover::PROBE_TIMEOUT;
 pub use lease::Lease;
 pub use options::ClientOptions;
 pub use subscriber::{Follow, Following, Subscriber};
@@ -36,7 +44,7 @@ pub use writer::{WriteError, Writer};
 
 use crate::any_json::AnyJson;
 use crate::encoding::{Encoding, write_hex};
-use crate::error::{ErrorView, Rejection, RpcError};
+use crate::error::{Rejection, RpcError};
 use crate::method::Method;
 use crate::methods::{
     ClearFaults, Discover, Explain, GetAccount, GetBlock, GetConfiguration, GetConsensus, GetEpoch,
@@ -55,99 +63,30 @@ use crate::view::{
     SealView, ShardView, SimulationView, SlotView, StateValue, TransactionPage, TransactionState,
     TxStatusView, ValidatorSetView, VersionView,
 };
+use failover::{Nodes, Rounds};
+use node::Node;
 use std::sync::Arc;
 use std::time::Duration;
-use transport::{Connector, Http};
-use witan_input::text::excerpt;
+use transport::Connector;
 use witan_types::{Account, Epoch, GroupId, Height, Scheme, SignedTransaction, Transaction, TxId};
 
 /// How long a request may take, by default: longer than any wait a submission may ask for.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_millis(crate::methods::MAX_WAIT_MS + 10_000);
+/// How long a node that passes its probes may take to respond, beyond the time for which it was asked to wait.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+/// The prefixes of methods with effects. Repeating one would act on another node, or hide that it took effect.
+const SENT_ONCE: [&str; 4] = ["admin_", "chain_recover", "fault_", "tx_submit"];
 /// The most bytes of a request or a response.
 const MAX_BYTES: u32 = 64 * 1024 * 1024;
 
-/// Why a call has no result. Its message is one line, in which the node's text is escaped and clipped.
-#[derive(Debug, Clone, thiserror::Error)]
-pub enum ClientError {
-    /// The node answered with one of its errors.
-    #[error("{}", excerpt(.0))]
-    Rpc(RpcError),
-    /// The node answered with another error: an unknown method, too large a request, ...
-    #[error("{} (code {})", excerpt(&.0.message), .0.code)]
-    Other(ErrorView),
-    /// There was no answer.
-    #[error("no response from {url}: {}", excerpt(.why))]
-    Transport {
-        /// Which node.
-        url: String,
-        /// What went wrong.
-        why: String,
-    },
-    /// The answer is not what the method answers: another version of the node, or no Witan node at all.
-    #[error("can't decode the response to {method}: {}", excerpt(.why))]
-    Answer {
-        /// Which method.
-        method: &'static str,
-        /// What is wrong with it.
-        why: String,
-    },
-}
-
-impl ClientError {
-    /// The JSON-RPC error code, if the node answered with an error.
-    pub fn code(&self) -> Option<i32> {
-        match self {
-            ClientError::Rpc(error) => Some(error.code()),
-            ClientError::Other(view) => Some(view.code),
-            ClientError::Transport { .. } | ClientError::Answer { .. } => None,
-        }
-    }
-
-    /// The node's error, if it is one of the known ones.
-    pub fn rpc(&self) -> Option<&RpcError> {
-        match self {
-            ClientError::Rpc(error) => Some(error),
-            ClientError::Other(_) | ClientError::Transport { .. } | ClientError::Answer { .. } => None,
-        }
-    }
-
-    /// The next step.
-    pub fn hint(&self) -> &str {
-        match self {
-            ClientError::Rpc(RpcError::Unauthorized) => {
-                "pass a token from `witan token add` or rpc.auth (--rpc-token FILE), or put a proxy's \
-                 user:password@ in the URL"
-            }
-            // The variant does not say which limit was reached.
-            ClientError::Rpc(RpcError::RateLimited { .. }) => {
-                "retry later: the node is at its limit of connections (rpc.max_connections) or of calls; use \
-                 tx_submitBatch to send transactions in bulk"
-            }
-            ClientError::Rpc(error) => error.hint(),
-            ClientError::Other(view) => view.hint().unwrap_or("rpc.discover lists every method of the node"),
-            ClientError::Transport { .. } => {
-                "check that the node is running and that its address is correct (--rpc)"
-            }
-            ClientError::Answer { .. } => {
-                "check that the address belongs to a Witan node of a compatible version"
-            }
-        }
-    }
-}
-
-impl From<ErrorView> for ClientError {
-    fn from(view: ErrorView) -> ClientError {
-        match RpcError::from_view(&view) {
-            Some(error) => ClientError::Rpc(error),
-            None => ClientError::Other(view),
-        }
-    }
-}
-
-/// A client of one node, over HTTP. Cloning it shares its connections.
+/// A client of one node, or of several through [`Client::with_failover`], over HTTP. Cloning it shares its connections.
 #[derive(Clone, Debug)]
 pub struct Client {
-    http: Arc<Http>,
+    nodes: Arc<Nodes>,
+    /// How long new rounds over the nodes may start.
+    retry_for: Duration,
+    /// A further time limit for each node.
+    node_timeout: Duration,
 }
 
 type Answer<T> = Result<T, ClientError>;
@@ -193,20 +132,55 @@ impl Client {
     /// # Errors
     /// If the URL or the token is invalid, or https finds no root certificates.
     pub fn with_options(url: &str, options: &ClientOptions) -> Answer<Client> {
-        Ok(Client { http: Arc::new(Http::new(Connector::new(url, options)?)?) })
+        Ok(Client::over(Arc::new(Node::new(Connector::new(url, options)?)?), []))
     }
 
-    /// The node's address as it was given. It may hold a password: print it through [`redact_url`].
+    /// A client of the nodes of these clients, which must belong to one network. Each node keeps its token and timeout,
+    /// and the first one's options bound the calls in flight.
+    ///
+    /// A call goes to the node that answered last. It moves on if that node is down, cannot serve the call, or is silent
+    /// and fails a probe. A method with effects goes to one node only, so write with [`Client::submit_and_wait`] or a
+    /// [`Writer`].
+    ///
+    /// # Errors
+    /// If there is no client.
+    pub fn with_failover(clients: impl IntoIterator<Item = Client>) -> Answer<Client> {
+        let mut nodes = clients.into_iter().flat_map(|it| it.nodes.in_turn().cloned().collect::<Vec<_>>());
+        let none = || ClientError::Rpc(RpcError::parameter("nodes", "at least one node"));
+        Ok(Client::over(nodes.next().ok_or_else(none)?, nodes))
+    }
+
+    fn over(first: Arc<Node>, others: impl IntoIterator<Item = Arc<Node>>) -> Client {
+        let nodes = Arc::new(Nodes::new(first, others));
+        Client { nodes, retry_for: Duration::ZERO, node_timeout: Duration::MAX }
+    }
+
+    /// A client of each single node, starting with the one in use.
+    pub fn nodes(&self) -> Vec<Client> {
+        self.nodes.in_turn().map(|node| Client::over(Arc::clone(node), [])).collect()
+    }
+
+    /// The address of the node in use, as it was given. It may hold a password: print it through [`redact_url`].
     pub fn url(&self) -> &str {
-        &self.http.connector.endpoint.given
+        &self.node().connector().endpoint.given
     }
 
-    /// Opens a WebSocket to the same node, with the same settings.
+    fn node(&self) -> &Node {
+        self.nodes.at(self.nodes.current())
+    }
+
+    /// Completes once the node in use has stopped responding, and has left a probe unanswered for `patience`, such as
+    /// [`PROBE_TIMEOUT`]. Race it against requests whose failover you arrange yourself.
+    pub async fn silence(&self, patience: Duration) -> ClientError {
+        Box::pin(self.node().silence(patience)).await
+    }
+
+    /// Opens a WebSocket with the same settings. Its subscriptions move to another of the nodes if theirs fails.
     ///
     /// # Errors
     /// As [`Subscriber::connect_with_options`].
     pub async fn subscriber(&self) -> Answer<Subscriber> {
-        Subscriber::open(self.http.connector.clone()).await
+        Subscriber::open(self.clone()).await
     }
 
     /// Calls any method of the table.
@@ -214,7 +188,24 @@ impl Client {
     /// # Errors
     /// The node's error, or why there is no answer.
     pub async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
-        raw::decode::<M>(self.http.call(M::NAME, raw::Parameters::of(request)?).await)
+        raw::decode::<M>(self.call_raw(M::NAME, raw::Parameters::of(request)?).await)
+    }
+
+    fn call_raw(&self, method: &'static str, parameters: raw::Parameters) -> raw::Call<'_> {
+        Box::pin(async move {
+            let _place = self.nodes.place().await;
+            if SENT_ONCE.iter().any(|prefix| method.starts_with(prefix)) {
+                return self.node().call(method, parameters).await.map_err(|failure| failure.error);
+            }
+            let mut rounds = Rounds::new(&self.nodes, self.retry_for);
+            loop {
+                match rounds.attempt(self.node_timeout, rounds.node().call(method, parameters.clone())).await
+                {
+                    Ok(answer) => return Ok(answer),
+                    Err(failure) => rounds.next(failure).await?,
+                }
+            }
+        })
     }
 }
 

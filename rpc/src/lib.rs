@@ -13,8 +13,8 @@
 //!
 //! # Client
 //!
-//! A [`Client`] calls one node over HTTP, and a [`Subscriber`] receives notifications over WebSocket. Both need a Tokio
-//! runtime. A [`Writer`] signs transactions, fails over between nodes, and offers read-modify-write and locks.
+//! A [`Client`] calls one node or several over HTTP, and a [`Subscriber`] receives notifications over WebSocket. Both need
+//! a Tokio runtime. A [`Writer`] signs transactions, and offers read-modify-write and locks.
 //! They trust the node: to verify a result, request its proof and check it with `witan-proofs`.
 //!
 //! ```no_run

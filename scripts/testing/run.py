@@ -132,9 +132,10 @@ class Runner:
         if word == "{witan}":
             self._programs("acceptance")
             return str(TARGET / "debug" / "witan")
-        if word == "{hello}":
-            arguments = [*WORKSPACE, "--example=hello"]
-            return str(self._once("compile example", partial(builds.compile_executable, arguments)))
+        if word in ("{hello}", "{cases_driver}"):
+            example = word.strip("{}")
+            arguments = [*WORKSPACE, f"--example={example}"]
+            return str(self._once(f"compile {example}", partial(builds.compile_executable, arguments)))
         return {"cargo": CARGO, "python3": sys.executable}.get(word, word)
 
     def _programs(self, kind: str) -> Programs:

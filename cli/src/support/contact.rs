@@ -1,60 +1,63 @@
-//! Whom a command asks: the node that the command line means and, for what that one does not host, nodes that do.
+//! The nodes that a command asks: those of `--rpc`, or else the running nodes of the local network.
 
-use crate::context::Context;
+use crate::context::{Context, running_urls};
 use crate::error::CliError;
-use crate::support::remote::{connect, failed};
-use std::iter::once;
+use crate::support::remote::{connect_to_any, failed, unless_silent};
 use witan_rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_testnet::local::{Network, command};
 
-/// A node, and those that may answer in its place.
+/// The nodes of one command.
 pub(crate) struct Contact {
-    node: Client,
-    /// The network of the others; none if the user wants this node's answer.
+    client: Client,
+    /// The local network, unless the user names the nodes.
     network: Option<Network>,
     options: ClientOptions,
 }
 
 impl Contact {
-    /// The node that the command line means.
+    /// Finds the nodes that the command line means.
     ///
     /// # Errors
-    /// If there is none.
+    /// If there are none.
     pub(crate) fn find(context: &Context) -> Result<Contact, CliError> {
-        let (node, options) = (connect(context)?, context.client_options()?);
-        Ok(Contact { node, network: context.whole_network(), options })
+        let (urls, options) = (context.rpc_urls()?, context.client_options()?);
+        Ok(Contact { client: connect_to_any(&urls, &options)?, network: context.whole_network(), options })
     }
 
-    /// The node itself, for what every node knows.
+    /// The client, which fails over between the nodes.
     pub(crate) fn node(&self) -> &Client {
-        &self.node
+        &self.client
     }
 
-    /// Whether other nodes of the network may be asked.
+    /// Whether there may be further nodes to ask.
     pub(crate) fn has_others(&self) -> bool {
-        self.network.is_some()
+        self.network.is_some() || self.client.nodes().len() > 1
     }
 
-    /// The other running nodes that may be asked.
+    /// The nodes that may be asked besides the one in use.
     pub(crate) fn others(&self) -> impl Iterator<Item = Client> {
-        self.running()
-            .into_iter()
-            .filter(|(_, url)| url != self.node.url())
-            .filter_map(|(_, url)| Client::with_options(&url, &self.options).ok())
+        self.nodes().into_iter().skip(1)
     }
 
-    /// The names and URLs of the running nodes. It reads the description again, because nodes restart during a watch.
-    fn running(&self) -> Vec<(String, String)> {
-        let Some(mut network) = self.network.clone() else { return Vec::new() };
-        // The network may have been deleted.
-        if network.refresh().is_err() {
-            return Vec::new();
+    /// A client of each single node, starting with the one in use.
+    fn nodes(&self) -> Vec<Client> {
+        let mut nodes = self.client.nodes();
+        if self.network.is_some() {
+            nodes.truncate(1);
+            let mut urls = self.current_network().as_ref().map(running_urls).unwrap_or_default();
+            urls.retain(|url| nodes.iter().all(|first| first.url() != url));
+            nodes.extend(urls.iter().filter_map(|url| Client::with_options(url, &self.options).ok()));
         }
-        let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
-        running.map(|node| (node.name.clone(), node.rpc.clone())).collect()
+        nodes
     }
 
-    /// Asks the node and, where it does not host what the question is about, one that does.
+    /// Reads the local network's description again, because nodes restart during a watch. It may have been deleted.
+    fn current_network(&self) -> Option<Network> {
+        let mut network = self.network.clone()?;
+        network.refresh().ok().map(|_| network)
+    }
+
+    /// Asks a question, with failover.
     ///
     /// # Errors
     /// The answer that is no result, with the next step.
@@ -73,24 +76,11 @@ impl Contact {
         &self,
         question: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let mut answer = question(&self.node).await;
-        let mut asked = vec![self.node.url().to_owned()];
-        while let Err(ClientError::Rpc(RpcError::NotHosted { nodes, .. })) = &answer
-            && let Some(url) = self.next_host(nodes, &asked)
-        {
-            let host = Client::with_options(&url, &self.options)?;
-            asked.push(url);
-            match question(&host).await {
-                // One that only starts keeps nobody from asking the next.
-                Err(ClientError::Transport { .. }) => {}
-                other => answer = other,
-            }
-        }
-        answer
+        question(&self.client).await
     }
 
-    /// Like [`Contact::answer`], but also passes over nodes that are down, behind or pruned. Use it only for questions
-    /// without an effect.
+    /// Like [`Contact::answer`], but one node answers the whole question, and nodes that have started since the command
+    /// are asked too. Use it only for questions without an effect.
     ///
     /// # Errors
     /// One that every node would give, or else the one that leaves the most hope.
@@ -99,26 +89,22 @@ impl Contact {
         search: Search<'_>,
         question: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let mut nodes: Vec<Client> = once(self.node.clone()).chain(self.others()).collect();
+        let mut nodes = self.nodes();
         nodes.sort_by_key(|node| Some(node.url()) == search.suspect);
-        let mut best = question(nodes.first().unwrap_or(&self.node)).await;
-        for node in nodes.iter().skip(1) {
+        let ask = async |node: &Client, is_last| unless_silent(node, is_last, question(node)).await?;
+        let mut best = ask(nodes.first().unwrap_or(&self.client), nodes.len() == 1).await;
+        for (asked, node) in (1..).zip(&nodes).skip(1) {
             if search.usefulness(&best) == Usefulness::Final {
                 break;
             }
-            let answer = question(node).await;
+            // A silent node gets its full timeout only while no other has answered.
+            let is_last = asked == nodes.len() && search.usefulness(&best) == Usefulness::Down;
+            let answer = ask(node, is_last).await;
             if search.usefulness(&answer) > search.usefulness(&best) {
                 best = answer;
             }
         }
         best
-    }
-
-    /// A running node that was not asked yet: first those that are named, then the others, of which one without a vote hosts
-    /// every group.
-    fn next_host(&self, named: &[String], asked: &[String]) -> Option<String> {
-        let left = self.running().into_iter().filter(|(_, url)| !asked.contains(url));
-        left.min_by_key(|(name, _)| !named.contains(name)).map(|(_, url)| url)
     }
 
     /// An answer that is no result, with the next step.
@@ -127,8 +113,8 @@ impl Contact {
         else {
             return failed(error);
         };
-        let running = self.running();
-        let is_stopped = |name: &&str| running.iter().all(|(other, _)| other != name);
+        let current = self.current_network();
+        let is_stopped = |name: &&str| !current.as_ref().is_some_and(|network| network.is_running(name));
         let stopped: Vec<&str> = nodes.iter().map(String::as_str).filter(is_stopped).collect();
         let add = format!("add a follower of all groups with `{}`", command(network.folder(), "testnet add"));
         let remedy = if stopped.is_empty() {
@@ -156,6 +142,7 @@ pub(crate) struct Search<'a> {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Usefulness {
     Down,
+    Unauthorized,
     NotHosted,
     Pruned,
     Retryable,
@@ -167,6 +154,7 @@ impl Search<'_> {
     fn usefulness<T>(self, answer: &Result<T, ClientError>) -> Usefulness {
         match answer {
             Err(ClientError::Transport { .. }) => Usefulness::Down,
+            Err(ClientError::Rpc(RpcError::Unauthorized)) => Usefulness::Unauthorized,
             Err(ClientError::Rpc(RpcError::NotHosted { .. })) if self.may_split => Usefulness::PartlyHosted,
             Err(ClientError::Rpc(RpcError::NotHosted { .. })) => Usefulness::NotHosted,
             Err(ClientError::Rpc(RpcError::Pruned { .. })) => Usefulness::Pruned,

@@ -5,19 +5,42 @@ use crate::error::CliError;
 use crate::support::text::encoding;
 use std::time::{Duration, Instant};
 use witan_input::text::excerpt;
-use witan_rpc::{At, Client, ClientError, Encoded, Encoding, RpcError, TransactionDetail};
+use witan_rpc::client::PROBE_TIMEOUT;
+use witan_rpc::{At, Client, ClientError, ClientOptions, Encoded, Encoding, RpcError, TransactionDetail};
 use witan_types::{BlockId, GroupId};
 
 /// How long a node that has only just started may take to have its first block.
 const FIRST_BLOCK_WITHIN: Duration = Duration::from_secs(30);
 const FIRST_BLOCK_POLL: Duration = Duration::from_millis(500);
 
-/// A client of the node that the command line means.
+/// A client of the one node that the command line means, for questions about that node.
 ///
 /// # Errors
 /// If there is none.
 pub(crate) fn connect(context: &Context) -> Result<Client, CliError> {
     Client::with_options(&context.rpc_url()?, &context.client_options()?).map_err(failed)
+}
+
+/// A client of these nodes, which fails over between them.
+///
+/// # Errors
+/// If a URL or the credentials are invalid.
+pub(crate) fn connect_to_any(urls: &[String], options: &ClientOptions) -> Result<Client, CliError> {
+    let clients = urls.iter().map(|url| Client::with_options(url, options));
+    clients.collect::<Result<Vec<_>, _>>().and_then(Client::with_failover).map_err(failed)
+}
+
+/// Runs requests to one node. If it is silent and fails a probe, they end early, unless it is the last node to ask.
+pub(crate) async fn unless_silent<T>(
+    node: &Client,
+    is_last: bool,
+    requests: impl Future<Output = T>,
+) -> Result<T, ClientError> {
+    tokio::select! {
+        biased;
+        answer = requests => Ok(answer),
+        error = node.silence(PROBE_TIMEOUT), if !is_last => Err(error),
+    }
 }
 
 /// A node's answer that is no result, with the next step.

@@ -1,7 +1,10 @@
 //! Limits the tokens of each response before jsonrpsee sees it, which would parse an invalid `id` or message into a tree.
 
 use super::MAX_BYTES;
+use super::delivery::Delivery;
 use futures::future::BoxFuture;
+use hyper::body::Incoming;
+use hyper::http::response::Parts;
 use jsonrpsee::core::client::{Error as TransportError, ReceivedMessage, TransportReceiverT};
 use jsonrpsee::core::http_helpers::{HttpError as BodyError, read_body};
 use jsonrpsee_http_client::transport::Error as HttpError;
@@ -10,6 +13,9 @@ use std::io;
 use std::task::{Context, Poll};
 use tower::Service;
 use witan_input::json::{MAX_TOKENS, check_tokens};
+
+/// The most bytes that are read of a refusal.
+const MAX_REFUSAL_BYTES: u32 = 1024;
 
 /// The reason why a response was not parsed.
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +41,18 @@ fn check(response: &[u8]) -> Result<(), Refused> {
     check_tokens(text, MAX_TOKENS).map_err(|flaw| Refused(flaw.message))
 }
 
+/// Checks whether a response shows that no node has read the request.
+async fn is_turned_away(head: &Parts, body: Incoming) -> bool {
+    match head.status.as_u16() {
+        300..400 | 404 | 405 | 413 => true,
+        // A node checks the host name first. A proxy's 403 may come after forwarding the request.
+        403 => read_body(&head.headers, body, MAX_REFUSAL_BYTES)
+            .await
+            .is_ok_and(|(text, _)| String::from_utf8_lossy(&text).contains("rpc.hosts")),
+        _ => false,
+    }
+}
+
 /// An HTTP backend or a WebSocket receiver whose responses are checked.
 #[derive(Clone, Debug)]
 pub(super) struct Bounded<T>(pub(super) T);
@@ -49,10 +67,19 @@ impl Service<HttpRequest> for Bounded<HttpBackend> {
     }
 
     fn call(&mut self, request: HttpRequest) -> Self::Future {
-        let response = self.0.call(request);
+        let delivery = Delivery::current();
+        let response = self.0.call(match &delivery {
+            Some(delivery) => request.map(|body| delivery.watch(body)),
+            None => request,
+        });
         Box::pin(async move {
             let (head, body) = response.await?.into_parts();
             if !head.status.is_success() {
+                if let Some(delivery) = delivery
+                    && is_turned_away(&head, body).await
+                {
+                    delivery.turned_away();
+                }
                 return Ok(HttpResponse::from_parts(head, HttpBody::empty()));
             }
             let (bytes, _) = read_body(&head.headers, body, MAX_BYTES).await?;

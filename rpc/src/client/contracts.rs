@@ -188,9 +188,8 @@ impl Writer {
     pub(super) async fn estimate(&self, transaction: &mut Transaction) -> Answer<()> {
         if transaction.ops.iter().any(|op| op.fuel() == Some(0)) {
             let unsigned = &*transaction;
-            let mut estimate =
-                self.ask(|node| async move { node.estimate_contracts(unsigned).await }).await?;
-            estimate.complete(unsigned, self.others()).await;
+            let mut estimate = self.client.estimate_contracts(unsigned).await?;
+            estimate.complete(unsigned, self.client.nodes().into_iter().skip(1)).await;
             let open = open_withdrawals(&transaction.ops);
             estimate.fill(&mut transaction.ops, &open);
         }

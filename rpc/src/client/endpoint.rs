@@ -4,6 +4,7 @@ use super::{Answer, ClientError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use percent_encoding::percent_decode_str;
 use std::fmt;
 use url::{ParseError, Url};
 
@@ -79,6 +80,12 @@ impl Endpoint {
         Ok(Endpoint { given: given.to_owned(), url, headers, is_websocket })
     }
 
+    /// Checks whether two URLs name the same node, whatever their spelling.
+    pub(super) fn is_same(one: &str, other: &str) -> bool {
+        let node = |url| Endpoint::parse(url, None).ok().map(|it| it.with_path(it.base_path()));
+        node(one).is_some_and(|one| Some(one) == node(other))
+    }
+
     pub(super) fn is_tls(&self) -> bool {
         self.url.scheme() == "https"
     }
@@ -129,7 +136,7 @@ fn authorization(url: &Url, token: Option<&str>) -> Result<HeaderMap, &'static s
         (Some(token), false) => format!("Bearer {}", token.trim()),
         (None, true) => {
             let credentials = format!("{}:{}", url.username(), url.password().unwrap_or_default());
-            format!("Basic {}", STANDARD.encode(percent_decode(&credentials)))
+            format!("Basic {}", STANDARD.encode(percent_decode_str(&credentials).collect::<Vec<u8>>()))
         }
         (Some(_), true) => {
             return Err("a token and a user in the URL both need the Authorization header: give only one");
@@ -138,12 +145,6 @@ fn authorization(url: &Url, token: Option<&str>) -> Result<HeaderMap, &'static s
     let mut value = HeaderValue::try_from(text).map_err(|_| "the token is not valid in an HTTP header")?;
     value.set_sensitive(true);
     Ok(HeaderMap::from_iter([(AUTHORIZATION, value)]))
-}
-
-/// Decodes with the parser for forms, after escaping the characters that are special only there.
-fn percent_decode(text: &str) -> String {
-    let escaped = text.replace('+', "%2B").replace('&', "%26").replace('=', "%3D");
-    url::form_urlencoded::parse(escaped.as_bytes()).map(|(decoded, _)| decoded).collect()
 }
 
 #[cfg(test)]

@@ -20,6 +20,34 @@ const MAX_LOCATION_CHARS: usize = 200;
 const MAY_BE_FULL: &str = "the node may have stopped or reached rpc.max_connections";
 const TRY_HTTPS: &str = "if this port expects TLS, use https://";
 
+/// A failed attempt at one node.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) error: ClientError,
+    /// Whether only a change of configuration can cure it, as with an untrusted certificate.
+    pub(super) is_permanent: bool,
+    /// Whether the node was left because it failed a probe.
+    pub(super) is_silence: bool,
+}
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Failure {
+        Failure { error, is_permanent: false, is_silence: false }
+    }
+}
+
+/// Checks for a redirect, a refused host name or a bad certificate.
+pub(super) fn is_permanent(error: &TransportError) -> bool {
+    let TransportError::Transport(inner) = error else { return false };
+    let is_bad_certificate = |cause: &(dyn Error + 'static)| {
+        matches!(cause.downcast_ref(), Some(rustls::Error::InvalidCertificate(_)))
+    };
+    match inner.downcast_ref() {
+        Some(HttpError::Http(BodyError::Stream(inner))) => causes(&**inner).any(is_bad_certificate),
+        _ => matches!(status(error), Some(300..400 | 403)),
+    }
+}
+
 /// Translates the error of a call.
 pub(super) fn of_call(error: TransportError, method: &'static str, endpoint: &Endpoint) -> ClientError {
     if let Some(refused) = Refused::behind(&error) {

@@ -7,6 +7,7 @@ mod acquire;
 mod term;
 
 use super::ClientError;
+use super::submission::Urgency;
 use super::writer::{WriteError, Writer, millis, unix_ms};
 use crate::parameter::Wait;
 use std::time::Duration;
@@ -15,6 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use witan_types::{Check, Key, Op};
 
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// The longest that one node may take for a write to a lease.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A held lock. It expires unless [`Lease::keep_alive`] is being polled.
 ///
@@ -36,10 +39,11 @@ impl Writer {
         op: Op,
         ttl: Duration,
         expires_at_ms: u64,
+        urgency: Urgency,
     ) -> Result<(u128, Term), WriteError> {
         let (key, sent, sent_ms) = (check.key().into_owned(), Instant::now(), unix_ms());
-        let status =
-            self.send_until(vec![check], vec![op, Op::Get { key }], Wait::Committed, expires_at_ms).await?;
+        let transaction = self.draft(vec![check], vec![op, Op::Get { key }], expires_at_ms)?;
+        let status = self.sign_and_submit(transaction, Wait::Committed, Some(urgency)).await?;
         // A guard with version 0 would pass exactly when the lock is free.
         let read =
             status.result.as_ref().and_then(|result| result.reads.first()).filter(|read| read.version > 0);
@@ -74,8 +78,15 @@ impl Lease {
 
     async fn renew(&mut self, expires_at_ms: u64) -> Result<(), WriteError> {
         let renew = Op::Renew { key: self.key.clone(), ttl_ms: millis(self.ttl) };
-        (_, self.term) = self.writer.write_lease(self.guard(), renew, self.ttl, expires_at_ms).await?;
+        (_, self.term) =
+            self.writer.write_lease(self.guard(), renew, self.ttl, expires_at_ms, self.urgency()).await?;
         Ok(())
+    }
+
+    /// One node without a quorum must not use up the TTL.
+    fn urgency(&self) -> Urgency {
+        let limit = NODE_TIMEOUT.min(self.ttl / 4);
+        Urgency { first: limit, later: limit }
     }
 
     /// Renews the lease three times per TTL, and returns once it is lost: when its key is gone or replaced, or a tenth of
@@ -99,7 +110,8 @@ impl Lease {
                 Ok(Ok(())) => renewed(self),
                 Ok(Err(error)) if error.reason() != Some("CHECK_FAILED") => {
                     // A node with a slow clock refuses the expiry.
-                    self.writer.rotate();
+                    let nodes = &self.writer.client.nodes;
+                    nodes.leave(nodes.current());
                     sleep(RETRY_DELAY).await;
                 }
                 _ => return,
@@ -112,7 +124,9 @@ impl Lease {
     /// # Errors
     /// As [`Writer::send`]. The lock then expires by itself.
     pub async fn release(self) -> Result<bool, WriteError> {
-        match self.writer.send(vec![self.guard()], vec![Op::Delete { key: self.key.clone() }]).await {
+        let (writer, delete) = (&self.writer, Op::Delete { key: self.key.clone() });
+        let transaction = writer.draft(vec![self.guard()], vec![delete], writer.default_expiry_ms())?;
+        match writer.sign_and_submit(transaction, Wait::Committed, Some(self.urgency())).await {
             Err(error) if error.reason() == Some("CHECK_FAILED") => Ok(false),
             result => result.map(|_| true),
         }

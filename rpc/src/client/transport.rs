@@ -2,9 +2,11 @@
 
 use super::bounds::Bounded;
 use super::endpoint::Endpoint;
-use super::failure::{self, is_wrong_path};
-use super::raw::{Call, Parameters};
+use super::failure::{self, Failure, is_wrong_path};
+use super::raw::Parameters;
+use super::watchdog::{PING_INTERVAL, Watchdog};
 use super::{Answer, ClientOptions, MAX_BYTES, TrustRoots};
+use futures::future::BoxFuture;
 use jsonrpsee::core::client::{ClientT as _, Error as TransportError};
 use jsonrpsee_client_transport::ws::WsTransportClientBuilder;
 use jsonrpsee_http_client::{HttpBackend, HttpClientBuilder, RpcLogger, RpcService};
@@ -33,14 +35,15 @@ pub(super) struct Connector {
     /// `None` for plain HTTP.
     roots: Option<TrustRoots>,
     timeout: Duration,
+    pub(super) max_calls: usize,
 }
 
 impl Connector {
     pub(super) fn new(url: &str, options: &ClientOptions) -> Answer<Connector> {
-        let endpoint = Endpoint::parse(url, options.token.as_deref())?;
+        let endpoint = Endpoint::parse(url, options.token_of(url))?;
         let roots = endpoint.is_tls().then(|| options.roots.clone().map_or_else(TrustRoots::system, Ok));
         let roots = roots.transpose().map_err(|error| endpoint.error(error.to_string()))?;
-        Ok(Connector { endpoint, roots, timeout: options.timeout })
+        Ok(Connector { endpoint, roots, timeout: options.timeout, max_calls: options.max_calls })
     }
 
     fn http_client(&self, url: &Url) -> Answer<HttpClient> {
@@ -54,16 +57,16 @@ impl Connector {
         client.map_err(|error| self.endpoint.error(error.to_string()))
     }
 
-    /// Opens a WebSocket.
-    pub(super) async fn websocket(&self) -> Answer<WsClient> {
+    /// Opens a WebSocket. While `is_watched` is set, it fails if the node falls silent.
+    pub(super) async fn websocket(&self, is_watched: &Arc<AtomicBool>) -> Answer<WsClient> {
         let (url, fallbacks) = self.endpoint.websocket_urls();
         let open = async {
-            let error = match self.handshake(&url).await {
+            let error = match self.handshake(&url, is_watched).await {
                 Err(error) if is_wrong_path(&error) => error,
                 opened => return opened,
             };
             for fallback in &fallbacks {
-                match self.handshake(fallback).await {
+                match self.handshake(fallback, is_watched).await {
                     Err(again) if is_wrong_path(&again) => {}
                     opened => return opened,
                 }
@@ -76,12 +79,14 @@ impl Connector {
     }
 
     /// Opens the stream itself: jsonrpsee would follow redirects with the token, and cannot use TLS with an IPv6 address.
-    async fn handshake(&self, url: &Url) -> Result<WsClient, TransportError> {
+    async fn handshake(&self, url: &Url, is_watched: &Arc<AtomicBool>) -> Result<WsClient, TransportError> {
         let failed = |error: io::Error| TransportError::Transport(error.into());
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
         let port = url.port_or_known_default().unwrap_or_default();
         let stream = TcpStream::connect((host, port)).await.map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;
+        let (reader, writer) = stream.into_split();
+        let stream = tokio::io::join(Watchdog::new(reader, Arc::clone(is_watched)), writer);
         let target = &url[Position::BeforeHost..];
         let Some(TrustRoots(config)) = &self.roots else {
             return self.upgrade(&format!("ws://{target}"), stream).await;
@@ -101,7 +106,8 @@ impl Connector {
         let builder = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES);
         let opened = builder.build_with_stream(url, stream).await;
         let (sender, receiver) = opened.map_err(|error| TransportError::Transport(error.into()))?;
-        let builder = WsClientBuilder::new().request_timeout(self.timeout).enable_ws_ping(PingConfig::new());
+        let pings = PingConfig::new().ping_interval(PING_INTERVAL);
+        let builder = WsClientBuilder::new().request_timeout(self.timeout).enable_ws_ping(pings);
         Ok(builder.build_with_transport(sender, Bounded(receiver)))
     }
 }
@@ -125,12 +131,23 @@ impl Http {
         Ok(Http { connector, given, fallback, prefers_fallback: AtomicBool::new(false) })
     }
 
-    pub(super) fn call(&self, method: &'static str, parameters: Parameters) -> Call<'_> {
+    pub(super) fn call(
+        &self,
+        method: &'static str,
+        parameters: Parameters,
+    ) -> BoxFuture<'_, Result<Box<RawValue>, Failure>> {
         Box::pin(self.call_either_path(method, parameters))
     }
 
-    async fn call_either_path(&self, method: &'static str, parameters: Parameters) -> Answer<Box<RawValue>> {
-        let failed = |error| failure::of_call(error, method, &self.connector.endpoint);
+    async fn call_either_path(
+        &self,
+        method: &'static str,
+        parameters: Parameters,
+    ) -> Result<Box<RawValue>, Failure> {
+        let failed = |error| Failure {
+            is_permanent: failure::is_permanent(&error),
+            ..failure::of_call(error, method, &self.connector.endpoint).into()
+        };
         let prefers_fallback = self.prefers_fallback.load(Ordering::Relaxed);
         let (first, second) = match &self.fallback {
             Some(fallback) if prefers_fallback => (fallback, Some(&self.given)),

@@ -1,12 +1,13 @@
 //! The import's connection to a network, with failover between its nodes.
 
 use super::pipeline::{Answer, Fate, Network};
-use crate::context::Context;
+use crate::context::{Context, running_urls};
 use crate::error::CliError;
 use crate::support::clock::unix_ms;
-use crate::support::remote::{failed, first_block};
+use crate::support::remote::{connect_to_any, first_block, unless_silent};
 use crate::support::views::rules_of;
 use futures::future::join_all;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_ledger::configuration::WriteRules;
@@ -25,64 +26,68 @@ const METHOD_NOT_FOUND: i32 = -32601;
 
 /// Clients of the nodes, at least one.
 pub(super) struct Pool {
+    /// For reads that any node can serve.
+    any: Client,
+    /// For the transactions, whose outcomes and positions must come from one node.
     nodes: Failover<Vec<Client>>,
     /// The newest block of each group among the outcomes that were reported last.
     reported: BTreeMap<GroupId, Height>,
 }
 
 impl Pool {
-    /// The node that the command line means, and after it the others of the local network.
+    /// The nodes that the command line means. A node of the local network is followed by the others.
     ///
     /// # Errors
     /// If there is none.
     pub(super) fn find(context: &Context) -> Result<Pool, CliError> {
-        let mut urls = vec![context.rpc_url()?];
-        if let Ok(network) = context.network()
-            && network.description().nodes.iter().any(|node| urls.contains(&node.rpc))
+        let mut urls = context.rpc_urls()?;
+        if let (Ok(network), [named]) = (context.network(), urls.clone().as_slice())
+            && network.description().nodes.iter().any(|node| node.rpc == *named)
         {
-            // The port of a stopped node may belong to another network.
-            let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
-            let others = running.map(|node| node.rpc.clone());
-            urls.extend(others.filter(|url| !urls.contains(url)).collect::<Vec<_>>());
+            urls.extend(running_urls(&network).into_iter().filter(|url| url != named));
         }
-        let options = context.client_options()?.timeout(ANSWER_WITHIN);
-        let clients = urls.iter().map(|url| Client::with_options(url, &options));
-        let nodes = Failover::new(clients.collect::<Result<_, _>>().map_err(failed)?, 0);
-        Ok(Pool { nodes, reported: BTreeMap::new() })
+        let any = connect_to_any(&urls, &context.client_options()?.timeout(ANSWER_WITHIN))?;
+        Ok(Pool { nodes: Failover::new(any.nodes(), 0), any, reported: BTreeMap::new() })
     }
 
     pub(super) async fn genesis(&self) -> Result<GenesisView, ClientError> {
-        self.client().genesis().await
+        self.any.genesis().await
     }
 
     pub(super) async fn shards(&self) -> Result<Vec<witan_rpc::ShardView>, ClientError> {
-        self.client().shards().await
+        self.any.shards().await
     }
 
     pub(super) async fn first_block(&self) -> Result<BlockId, ClientError> {
-        first_block(self.client()).await
+        first_block(&self.any).await
     }
 
     fn client(&self) -> &Client {
         self.nodes.node().expect("`find` adds at least one client")
     }
+
+    /// Asks each node at most once, until one succeeds.
+    async fn ask<T>(&mut self, request: impl AsyncFn(&Client) -> Result<T, String>) -> Result<T, String> {
+        let left = Cell::new(self.any.nodes().len());
+        let ask = |node| {
+            let answer = unless_silent(node, left.replace(left.get() - 1) == 1, request(node));
+            async { answer.await.map_err(|error| error.to_string())? }
+        };
+        self.nodes.call(ask).await
+    }
 }
 
 impl Network for Pool {
     async fn submit(&mut self, transactions: &[&[u8]]) -> Result<Vec<Answer>, String> {
-        self.nodes.call(|client| submit(client, transactions)).await
+        self.ask(async |client| submit(client, transactions).await).await
     }
 
     async fn fates(&mut self, ids: &[TxId]) -> Result<Vec<Fate>, String> {
-        let statuses = |client| join_all(ids.iter().map(move |id| Client::transaction(client, *id)));
-        let fates = |client| async move {
-            statuses(client)
-                .await
-                .into_iter()
-                .collect::<Result<Vec<TxStatusView>, _>>()
-                .map_err(|error| error.to_string())
+        let look_up = async |client: &Client| {
+            let statuses = join_all(ids.iter().map(|id| client.transaction(*id))).await;
+            statuses.into_iter().collect::<Result<Vec<TxStatusView>, _>>().map_err(|error| error.to_string())
         };
-        let statuses = self.nodes.call(fates).await?;
+        let statuses = self.ask(look_up).await?;
         self.reported.clear();
         for (group, height) in statuses.iter().filter_map(|status| status.group.zip(status.height)) {
             let newest = self.reported.entry(group).or_default();
@@ -115,7 +120,7 @@ impl Network for Pool {
     }
 
     async fn write_rules(&mut self) -> WriteRules {
-        self.client().write_rules().await.map(|listed| rules_of(&listed)).unwrap_or_default()
+        self.any.write_rules().await.map(|listed| rules_of(&listed)).unwrap_or_default()
     }
 
     fn now_ms(&self) -> u64 {

@@ -1,9 +1,11 @@
 //! Taking a lock. A sent transaction cannot be recalled, so an attempt first writes a short-lived *claim*, and extends
 //! it to the full TTL only if its caller still waits.
 
-use super::Lease;
+use super::{Lease, NODE_TIMEOUT};
 use crate::client::ClientError;
-use crate::client::writer::{WriteError, Writer, is_transient, millis, unix_ms};
+use crate::client::failover::is_transient;
+use crate::client::submission::{Urgency, is_expiry};
+use crate::client::writer::{WriteError, Writer, millis, unix_ms};
 use crate::parameter::At;
 use crate::view::StateValue;
 use futures::FutureExt as _;
@@ -97,6 +99,7 @@ impl Writer {
         loop {
             match self.attempt_lock(&request, stop.clone()).await {
                 Ok(None) | Err(WriteError::Unknown(..)) => skewed = 0,
+                Err(WriteError::Refused(error)) if is_transient(&error) => skewed = 0,
                 Err(error @ WriteError::ClockSkew(_)) => {
                     skewed += 1;
                     if skewed > SKEW_RETRIES || timeout(SKEW_DELAY, stop.clone()).await.is_ok() {
@@ -164,7 +167,7 @@ impl Writer {
     }
 
     async fn claim(
-        mut self,
+        self,
         request: Request,
         window: Duration,
         attempt: watch::Receiver<()>,
@@ -172,15 +175,14 @@ impl Writer {
         let Request { key, value, ttl } = request;
         let put = Op::PutExpiring { key: key.clone(), value, ttl_ms: millis(ttl.min(window)) };
         let absent = Check::Absent { key: key.clone() };
-        // One silent node must not use up the window.
-        let mut impatient = self.clone();
-        impatient.first_timeout = window / 3;
+        // One node without a quorum must not use up the window.
+        let urgency = Urgency { first: NODE_TIMEOUT.min(window / 3), later: NODE_TIMEOUT };
+        let place = self.client.nodes.place().await;
         let (token, term) =
-            impatient.write_lease(absent, put, ttl.min(window), self.window_end_ms(window)).await?;
+            self.write_lease(absent, put, ttl.min(window), self.window_end_ms(window), urgency).await?;
+        drop(place);
         let withdrawal =
             Withdrawal(Some((Lease { writer: self.clone(), key: key.clone(), token, ttl, term }, attempt)));
-        // One silent node must not use up the TTL.
-        self.node_timeout = self.node_timeout.min(ttl / 4);
         Ok((Lease { writer: self, key, token, ttl, term }, withdrawal))
     }
 
@@ -192,7 +194,7 @@ impl Writer {
     async fn until_free(&self, name: &[u8]) -> Result<(), ClientError> {
         loop {
             sleep(Duration::from_millis(rand::random_range(POLL_MS))).await;
-            match self.ask(|node| async move { node.state(name, At::Latest, false).await }).await {
+            match self.client.state(name, At::Latest, false).await {
                 Ok(held)
                     if held.value.is_none() || held.expires_at_ms.is_some_and(|at_ms| at_ms <= unix_ms()) =>
                 {
@@ -209,7 +211,7 @@ impl Writer {
     /// # Errors
     /// If no node serves the read.
     pub async fn holder(&self, name: &[u8]) -> Result<Option<StateValue>, ClientError> {
-        let read = self.ask(|node| async move { node.strict_state(name).await }).await?;
+        let read = self.client.strict_state(name).await?;
         Ok(Some(read).filter(|read| read.value.is_some()))
     }
 }
@@ -253,5 +255,5 @@ async fn unless<T>(stop: impl Future, work: impl Future<Output = T>) -> Option<T
 /// Whether a node found the transaction past its expiry.
 fn is_expired(error: &WriteError) -> bool {
     let (WriteError::Refused(cause) | WriteError::Unknown(_, cause)) = error else { return false };
-    cause.rpc().is_some_and(|error| matches!(error.reason(), "EXPIRED" | "PRUNED"))
+    is_expiry(cause) || cause.rpc().is_some_and(|error| matches!(error.reason(), "EXPIRED" | "PRUNED"))
 }

@@ -11,7 +11,7 @@ use hdrhistogram::Histogram;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 use witan_checks::{millis, unix_ms};
-use witan_rpc::Client;
+use witan_rpc::{Client, ClientOptions};
 use witan_types::{EngineKind, GroupId};
 
 /// The maximum number of presigned transactions.
@@ -134,8 +134,10 @@ pub async fn run_layout(
     notify: &mut dyn FnMut(&str),
 ) -> Result<BenchReport, BenchError> {
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
+    // The plan decides how many batches are in flight.
+    let unbounded = ClientOptions::default().max_calls(usize::MAX);
     let clients: Vec<Client> =
-        plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
+        plan.nodes.iter().map(|node| Client::with_options(&node.rpc, &unbounded)).collect::<Result<_, _>>()?;
     let genesis = Client::new(&first.rpc)?.genesis().await?;
     let groups: Vec<GroupId> = genesis.genesis.user_groups().collect();
     let engine =
