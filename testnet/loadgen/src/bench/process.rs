@@ -1,24 +1,31 @@
-//! A process's CPU time and memory use, read from `/proc`.
+//! A process's CPU time and memory use. They come from `sysinfo`, except for two figures that only Linux's `/proc` has: peak
+//! memory, and the exact times of threads.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::time::Duration;
+use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, System};
 
-/// The clock tick rate in `/proc`: Linux's `USER_HZ`, which is 100 on every architecture that Witan
-/// supports.
-const TICKS_PER_SECOND: u64 = 100;
+/// Whether the system records the peak of a process's memory.
+pub(super) const HAS_PEAK_MEMORY: bool = cfg!(target_os = "linux");
 
-/// Returns the user and system CPU time of all of a process's threads, at 10 ms resolution.
+fn measure(pid: u32, details: ProcessRefreshKind, figure: fn(&Process) -> u64) -> io::Result<u64> {
+    let (mut system, id) =
+        (System::new().map_err(|error| io::Error::other(error.to_string()))?, Pid::from_u32(pid));
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[id]), true, details.without_tasks());
+    let missing = || io::Error::new(io::ErrorKind::NotFound, format!("the system lists no process {pid}"));
+    system.process(id).map(figure).ok_or_else(missing)
+}
+
+/// Returns the user and system CPU time of all of a process's threads, at 10 ms resolution or better.
 ///
 /// # Errors
 /// Fails if the process does not exist.
 pub fn cpu_time(pid: u32) -> io::Result<Duration> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let ticks =
-        parse_stat(&stat).ok_or_else(|| io::Error::other(format!("/proc/{pid}/stat is unreadable")))?;
-    Ok(Duration::from_millis(ticks * (1000 / TICKS_PER_SECOND)))
+    measure(pid, ProcessRefreshKind::nothing().with_cpu(), Process::accumulated_cpu_time)
+        .map(Duration::from_millis)
 }
 
 /// Each thread's CPU time, by its name without a trailing number and its ID.
@@ -35,6 +42,7 @@ pub(super) fn used_by_name(before: &ThreadTimes, after: &ThreadTimes) -> BTreeMa
 }
 
 /// Adds a process's live threads to `times`. The scheduler's exact times are used, since ticks miss most short wake-ups.
+/// Outside Linux, it adds none.
 pub(super) fn add_thread_times(pid: u32, times: &mut ThreadTimes) {
     for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
         let read = |file: &str| fs::read_to_string(thread.path().join(file)).ok();
@@ -46,23 +54,16 @@ pub(super) fn add_thread_times(pid: u32, times: &mut ThreadTimes) {
     }
 }
 
-/// Returns a process's peak resident set size, in bytes.
+/// Returns a process's peak resident set size, in bytes. Outside Linux, it returns the current size.
 ///
 /// # Errors
 /// Fails if the process does not exist.
 pub fn peak_resident_bytes(pid: u32) -> io::Result<u64> {
+    if !HAS_PEAK_MEMORY {
+        return measure(pid, ProcessRefreshKind::nothing().with_memory(), Process::memory);
+    }
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     parse_status(&status).ok_or_else(|| io::Error::other(format!("/proc/{pid}/status has no VmHWM")))
-}
-
-/// Sums fields 14 and 15 (`utime` and `stime`) of `proc_pid_stat(5)`. Field 2 is a parenthesized
-/// name that may contain anything, so counting starts after the last closing parenthesis.
-fn parse_stat(stat: &str) -> Option<u64> {
-    let (_, rest) = stat.rsplit_once(')')?;
-    let mut fields = rest.split_whitespace().skip(11);
-    let user: u64 = fields.next()?.parse().ok()?;
-    let kernel: u64 = fields.next()?.parse().ok()?;
-    user.checked_add(kernel)
 }
 
 fn parse_status(status: &str) -> Option<u64> {
@@ -76,10 +77,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cpu_time_is_parsed_despite_an_odd_process_name() {
-        let stat = "42 (a) b (c) S 1 42 42 0 -1 4194304 500 0 0 0 130 25 0 0 20 0 9 0 100 1 1";
-        assert_eq!(parse_stat(stat), Some(155));
-        assert_eq!(parse_stat("42 (witan"), None);
+    fn cpu_time_counts_in_fractions_of_a_second() {
+        let (own, deadline) = (std::process::id(), std::time::Instant::now() + Duration::from_secs(60));
+        while cpu_time(own).unwrap().subsec_millis() == 0 {
+            assert!(std::time::Instant::now() < deadline);
+        }
+        assert_eq!(cpu_time(0x7fff_ffff).unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[test]

@@ -38,13 +38,13 @@ pub struct BenchReport {
     pub max_ms: f64,
     /// The CPU time of all nodes per committed transaction, in microseconds.
     pub cpu_us_per_tx: f64,
-    /// That time by thread name, without threads that have ended. Empty if validators were killed.
+    /// That time by thread name, without threads that have ended. Empty if validators were killed, and outside Linux.
     pub cpu_us_per_tx_by_thread: BTreeMap<String, f64>,
     /// The client's CPU time per committed transaction, in microseconds.
     pub client_cpu_us_per_tx: f64,
     /// The sum of node and client CPU time per committed transaction.
     pub total_cpu_us_per_tx: f64,
-    /// The highest peak resident set size of any node, in megabytes (10^6 bytes).
+    /// The highest peak resident set size of any node, in megabytes (10^6 bytes). Outside Linux, the size at the end.
     pub rss_mb: f64,
     /// The peak resident set size of each node.
     pub rss_mb_per_node: Vec<f64>,
@@ -133,9 +133,12 @@ impl fmt::Display for BenchReport {
             self.rss_mb_per_node.iter().map(|megabytes| format!("{megabytes:.0}")).collect();
         let BenchReport { engine, shards, nodes, cores, tx_bytes, batch, .. } = self;
         let groups = if *shards == 1 { String::new() } else { format!(" with {shards} shards") };
+        let ending = |is_one: bool| if is_one { "" } else { "s" };
+        let machine =
+            format!("{nodes} validator{} on {cores} core{}", ending(*nodes == 1), ending(*cores == 1));
         writeln!(
             f,
-            "{}{groups}, {nodes} validators on {cores} cores, {tx_bytes}-byte transactions in batches of {batch}",
+            "{}{groups}, {machine}, {tx_bytes}-byte transactions in batches of {batch}",
             engine.label()
         )?;
         writeln!(
@@ -157,7 +160,13 @@ impl fmt::Display for BenchReport {
             self.cpu_us_per_tx, self.client_cpu_us_per_tx, self.total_cpu_us_per_tx
         )?;
         self.write_threads(f)?;
-        writeln!(f, "  memory          {:>9.0} MB peak  (each node: {} MB)", self.rss_mb, memory.join(", "))?;
+        let when = if super::process::HAS_PEAK_MEMORY { "peak" } else { "at the end" };
+        writeln!(
+            f,
+            "  memory          {:>9.0} MB {when}  (each node: {} MB)",
+            self.rss_mb,
+            memory.join(", ")
+        )?;
         writeln!(f, "  verification    {:>9.2} us per signature, best case", self.verify_us)?;
         writeln!(
             f,
