@@ -2,7 +2,8 @@
 
 use super::description::{Description, NodeEntry, explorer, read_document, write_private};
 use super::error::LocalError;
-use super::process::{self, Process};
+use super::process::Process;
+use super::process_table::works_in;
 use super::{Network, folder, generate, ports};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +21,11 @@ impl Network {
             let mut all = description.nodes.iter().chain(&description.twins);
             let runs = all.any(|node| Process::recorded(node).is_some() || runs_unrecorded(folder, node));
             moved = !runs && !description.nodes.iter().flat_map(|node| node.ports).all(ports::is_free);
-            if moved { move_ports(folder, description, base) } else { Ok(()) }
+            if moved {
+                move_ports(folder, description, ports::assign(base, description.nodes.len())?)
+            } else {
+                Ok(())
+            }
         })?;
         Ok(moved)
     }
@@ -56,11 +61,15 @@ pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
 /// lock file.
 pub(super) fn runs_unrecorded(folder: &Path, node: &NodeEntry) -> bool {
     let pid = read_document(&node.home.join("data/LOCK")).ok().and_then(|lock| lock.text().parse().ok());
-    pid.is_some_and(|pid| process::has_open_file_in(pid, folder))
+    pid.is_some_and(|pid| works_in(pid, folder))
 }
 
-fn move_ports(root: &Path, description: &mut Description, base: u16) -> Result<(), LocalError> {
-    let assigned = ports::assign(base, description.nodes.len())?;
+/// Gives the stopped nodes these ports.
+pub(super) fn move_ports(
+    root: &Path,
+    description: &mut Description,
+    assigned: Vec<[u16; 3]>,
+) -> Result<(), LocalError> {
     let (mut new_port, mut configs) = (BTreeMap::new(), Vec::new());
     for (node, ports) in description.nodes.iter().zip(&assigned) {
         if let Some(port) = ports.iter().find(|port| !ports::is_free(**port)) {

@@ -68,7 +68,7 @@ pub struct NodeEntry {
     pub validator: bool,
     /// The process id, if the node was started and has not been stopped.
     pub pid: Option<u32>,
-    /// The process start time in clock ticks since boot, which guards against pid reuse.
+    /// The process start time, which guards against pid reuse: on Linux in clock ticks since boot, elsewhere in Unix seconds.
     pub start_time: Option<u64>,
     /// The home directory. It is always `<network folder>/<name>`, regardless of the stored value.
     pub home: PathBuf,

@@ -3,7 +3,9 @@
 use super::description::{self, Description, NodeEntry};
 use super::error::LocalError;
 use super::process::{self, Process};
-use super::{Network, command, conflicts, folder, generate, members, ports, signers};
+use super::{
+    Network, command, conflicts, folder, generate, members, ports, process_table, settings, signers,
+};
 use futures::future::join_all;
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -36,7 +38,7 @@ impl Network {
     pub fn start(&mut self, name: &str) -> Result<(), LocalError> {
         let (binary, environment) = (self.binary.clone(), self.environment.clone());
         self.change(|root, description| {
-            members::configure_rebuilt_homes(root, description)?;
+            members::configure_rebuilt_homes(root, &binary, description)?;
             let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
             signers::start(root, &binary, &environment, node)?;
@@ -202,11 +204,16 @@ impl Network {
     /// # Errors
     /// Fails if there are no free ports or a file cannot be written.
     pub fn add_follower(&mut self) -> Result<String, LocalError> {
-        let mut name = String::new();
+        self.add_node(false)
+    }
+
+    pub(super) fn add_node(&mut self, is_candidate: bool) -> Result<String, LocalError> {
+        let (mut name, binary) = (String::new(), self.binary.clone());
         self.change(|folder, description| {
             conflicts::require_own_peers(folder, description)?;
-            name = generate::add_node(folder, description, false)?.name;
-            Ok(())
+            let node = generate::add_node(folder, description, is_candidate)?;
+            name.clone_from(&node.name);
+            settings::apply(folder, &binary, &node)
         })?;
         Ok(name)
     }
@@ -282,6 +289,7 @@ impl Network {
         &mut self,
         change: impl FnOnce(&Path, &mut Description) -> Result<(), LocalError>,
     ) -> Result<(), LocalError> {
+        process_table::require()?;
         let _lock = description::lock(&self.folder)?;
         let stored = Description::read_stored(&self.folder)?;
         folder::adopt_copied_homes(&stored, &self.folder)?;

@@ -2,7 +2,7 @@
 
 use super::description::{Description, GroupEntry, read_document, write_private};
 use super::error::LocalError;
-use super::{Network, conflicts, folder, generate};
+use super::{Network, folder, generate};
 use std::path::Path;
 use witan_rpc::MembershipView;
 use witan_types::{NodeId, SecretKey};
@@ -15,13 +15,7 @@ impl Network {
     /// # Errors
     /// Fails if there are no free ports or a file cannot be written.
     pub fn add_candidate(&mut self) -> Result<String, LocalError> {
-        let mut name = String::new();
-        self.change(|folder, description| {
-            conflicts::require_own_peers(folder, description)?;
-            name = generate::add_node(folder, description, true)?.name;
-            Ok(())
-        })?;
-        Ok(name)
+        self.add_node(true)
     }
 
     /// Records the current validators and each group's members and engine in `testnet.json`.
@@ -96,7 +90,11 @@ impl Network {
 
 /// Configures the homes that were rebuilt from keys alone, which would otherwise start on the default ports and without
 /// peers. Their keys may be new, or newer than their ledger.
-pub(super) fn configure_rebuilt_homes(root: &Path, description: &mut Description) -> Result<(), LocalError> {
+pub(super) fn configure_rebuilt_homes(
+    root: &Path,
+    binary: &Path,
+    description: &mut Description,
+) -> Result<(), LocalError> {
     let mut rebuilt = Vec::new();
     for node in &mut description.nodes {
         let key = node.home.join("keys/node.key");
@@ -108,7 +106,8 @@ pub(super) fn configure_rebuilt_homes(root: &Path, description: &mut Description
     }
     rebuilt.iter().try_for_each(|node| {
         let config = generate::config(node, &description.nodes, true) + &super::signers::section(node);
-        write_private(&node.home.join("config.toml"), &config)
+        write_private(&node.home.join("config.toml"), &config)?;
+        super::settings::apply(root, binary, node)
     })
 }
 

@@ -7,6 +7,7 @@
 //! - `genesis.json` and `incarnation`, of which each home has a copy;
 //! - one home directory per node, with its configuration, keys, data and log;
 //! - `<node>-signer`, the home of a node's remote signer, if it has one;
+//! - `settings.json`, the settings that new homes get, if any were given;
 //! - `.saved`, the states that [`Network::revert`] returns to.
 //!
 //! Each node runs as `witan start --home <home>` and outlives the command that started it. A
@@ -26,8 +27,10 @@ mod lifecycle;
 mod members;
 mod ports;
 mod process;
+mod process_table;
 mod ready;
 mod saved;
+mod settings;
 mod signers;
 mod temporary;
 mod twin;
@@ -98,6 +101,22 @@ impl Network {
         description::path(&dir.join(name)).exists()
     }
 
+    /// Lists the names of the networks in `dir`, in order. A directory that does not exist has none.
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be read.
+    pub fn names(dir: &Path) -> Result<Vec<String>, LocalError> {
+        if !dir.is_dir() {
+            return Ok(Vec::new());
+        }
+        let entries = dir.read_dir().map_err(LocalError::file("read", dir))?.flatten();
+        let mut names: Vec<String> =
+            entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+        names.retain(|name| Network::exists(dir, name));
+        names.sort_unstable();
+        Ok(names)
+    }
+
     /// Generates a network's keys, genesis and homes, without starting any node.
     ///
     /// # Errors
@@ -143,6 +162,7 @@ impl Network {
     }
 
     fn write(spec: &Spec, plan: &generate::Plan) -> Result<Network, LocalError> {
+        process_table::require()?;
         let folder = spec.dir.join(&spec.name);
         let description = generate::write(spec, plan, &folder)?;
         let (folder, binary) = (absolute(&folder)?, this_binary()?);

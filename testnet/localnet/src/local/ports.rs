@@ -18,7 +18,7 @@ const ATTEMPTS: usize = 1_000;
 /// ports.
 pub(super) fn assign(base: u16, nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
     if base == 0 {
-        return find(nodes);
+        return find(nodes, &[]);
     }
     let ports =
         (0..nodes).map(|index| at(base, u16::try_from(index).ok()?, STRIDE)).collect::<Option<Vec<_>>>();
@@ -35,14 +35,14 @@ fn at(base: u16, index: u16, stride: u16) -> Option<[u16; 3]> {
 }
 
 /// Finds consecutive free ports from a random base, so that networks created concurrently rarely
-/// collide.
-fn find(nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
+/// collide. It skips the ports in `avoided`.
+pub(super) fn find(nodes: usize, avoided: &[u16]) -> Result<Vec<[u16; 3]>, LocalError> {
     let wanted = u16::try_from(nodes).unwrap_or(u16::MAX).saturating_mul(PER_NODE);
     let refuse = || LocalError::NoPorts { wanted };
     let last = FREE.end.checked_sub(wanted).filter(|last| *last > FREE.start).ok_or_else(refuse)?;
     for _ in 0..ATTEMPTS {
         let base = rand::random_range(FREE.start..last);
-        if (base..base.saturating_add(wanted)).all(is_free) {
+        if (base..base.saturating_add(wanted)).all(|port| !avoided.contains(&port) && is_free(port)) {
             let nodes = (0..).zip(0..nodes).map(|(index, _)| at(base, index, PER_NODE));
             return nodes.collect::<Option<_>>().ok_or_else(refuse);
         }

@@ -2,7 +2,7 @@
 
 use super::description::NodeEntry;
 use super::error::LocalError;
-use super::folder::is_same_file;
+use super::process_table::{self, is_exiting, start_time, works_in};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::File;
@@ -18,9 +18,6 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const STOP_POLL: Duration = Duration::from_millis(20);
 /// The time allowed for a killed process to exit. On a busy machine, its low-priority threads can take many seconds.
 const KILL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The maximum number of file descriptors examined per process. A node opens its log and data lock
-/// early.
-const MAX_EXAMINED_FILES: usize = 256;
 
 /// A process identified by pid and start time, since a pid alone may be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,9 +50,7 @@ impl Process {
     /// records the original's processes.
     pub(super) fn runs_in(self, folder: &Path) -> bool {
         // An exiting process loses its command line, then its files, and only then its ports: callers must still wait for it.
-        let is_exiting =
-            || std::fs::read(format!("/proc/{}/cmdline", self.pid)).is_ok_and(|line| line.is_empty());
-        self.is_running() && (has_open_file_in(self.pid, folder) || is_exiting())
+        self.is_running() && (works_in(self.pid, folder) || is_exiting(self.pid))
     }
 
     /// Sends a signal if the process is still running.
@@ -97,35 +92,6 @@ impl Process {
     }
 }
 
-/// Whether a process has a file open below `folder`. The kernel reports current paths, so this also holds after a rename.
-pub(super) fn has_open_file_in(pid: u32, folder: &Path) -> bool {
-    let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let files = descriptors.take(MAX_EXAMINED_FILES).filter_map(|entry| entry.path().read_link().ok());
-    files
-        .filter(|file| file.is_absolute())
-        .any(|file| file.ancestors().any(|parent| is_same_file(parent, folder)))
-}
-
-/// Returns the process start time in ticks since boot, or `None` if the process is gone or a
-/// zombie.
-fn start_time(pid: u32) -> Option<u64> {
-    parse_start_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-}
-
-fn parse_start_time(stat: &str) -> Option<u64> {
-    // Field 2 is the parenthesized program name, which may itself contain spaces and parentheses.
-    let (_, rest) = stat.rsplit_once(')')?;
-    let mut fields = rest.split_ascii_whitespace();
-    // Fields count from 1 (proc(5)): the state is field 3, the number of threads field 20, the start time field 22.
-    let (state, threads) = (fields.next()?, fields.nth(16)?);
-    // A zombie main thread with other live threads means that the process still holds its files and
-    // ports.
-    if matches!(state, "Z" | "X" | "x") && matches!(threads, "0" | "1") {
-        return None;
-    }
-    fields.nth(1)?.parse().ok()
-}
-
 /// Spawns a node in its own process group, so that it survives Ctrl-C and the exit of this command.
 pub(super) fn spawn(
     binary: &Path,
@@ -143,6 +109,7 @@ pub(super) fn spawn_in(
     name: &str,
     log_path: &Path,
 ) -> Result<Process, LocalError> {
+    process_table::require()?;
     let log = File::options().create(true).append(true).mode(0o600).open(log_path);
     let log = log.map_err(LocalError::file("open", log_path))?;
     let second = log.try_clone().map_err(LocalError::file("open", log_path))?;
@@ -160,6 +127,13 @@ pub(super) fn spawn_in(
         .map_err(|error| refuse(format!("cannot start {}: {error}", binary.display())))?;
     let pid = child.id();
     let start_time = start_time(pid);
+    if start_time.is_none() && matches!(child.try_wait(), Ok(None)) {
+        // No later command could stop it.
+        child.kill().and_then(|()| child.wait()).ok();
+        return Err(refuse(
+            "the system does not list the new process: mount /proc for this PID namespace".into(),
+        ));
+    }
     // Reap the child, or it would remain a zombie until this command exits.
     std::thread::spawn(move || child.wait());
     start_time
@@ -167,25 +141,22 @@ pub(super) fn spawn_in(
         .ok_or_else(|| refuse(format!("the process exited immediately; see {}", log_path.display())))
 }
 
+/// Runs a `witan` command about a node to its end.
+pub(super) fn run(node: &str, command: &mut Command) -> Result<(), LocalError> {
+    let output = command.stdin(Stdio::null()).output();
+    let output = output.map_err(LocalError::file("run", Path::new(command.get_program())))?;
+    let why = String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("error: ").to_owned();
+    if output.status.success() { Ok(()) } else { Err(LocalError::Process { node: node.into(), why }) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_process_has_ended_only_when_its_last_thread_has() {
-        let stat = |state: &str, threads: u32| {
-            format!("42 (a) b (c) {state} 1 42 42 0 -1 4194304 500 0 0 0 130 25 0 0 20 0 {threads} 0 777 1 1")
-        };
-        assert_eq!(parse_start_time(&stat("S", 9)), Some(777));
-        assert_eq!(parse_start_time(&stat("Z", 4)), Some(777), "other threads still hold its ports");
-        assert_eq!(parse_start_time(&stat("Z", 1)), None);
-        assert_eq!(parse_start_time(&stat("X", 0)), None);
-        assert_eq!(parse_start_time("42 (witan"), None);
-    }
-
-    #[test]
-    fn this_process_runs() {
-        let pid = std::process::id();
-        assert!(start_time(pid).is_some_and(|start_time| Process { pid, start_time }.is_running()));
+    fn a_process_that_started_one_tick_apart_is_another() {
+        let own = Process::with_pid(std::process::id()).unwrap();
+        assert!(own.is_running());
+        assert!(!Process { start_time: own.start_time + 1, ..own }.is_running());
     }
 }

@@ -170,7 +170,7 @@ fn state_paths(description: &Description) -> Vec<PathBuf> {
         description.nodes.iter().flat_map(|node| HOME_ENTRIES.map(|it| Path::new(&node.name).join(it)));
     let journals = ["", ".old"].map(|suffix| PathBuf::from(format!("{}{suffix}", acknowledged::FILE_NAME)));
     let signers = description.nodes.iter().map(|node| signers::home_beside(Path::new(&node.name)));
-    homes.chain(signers).chain(journals).collect()
+    homes.chain(signers).chain(journals).chain([super::settings::FILE.into()]).collect()
 }
 
 /// Copies the state in `source` into a staging folder, which exists only while `finish` runs.

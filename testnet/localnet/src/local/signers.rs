@@ -6,7 +6,7 @@ use super::lifecycle::unstoppable;
 use super::process::{self, Process};
 use super::{Network, folder, ready};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 const KEY: &str = "keys/validator.key";
@@ -46,7 +46,7 @@ fn address(name: &str) -> String {
 pub(super) fn process(node: &NodeEntry) -> Option<Process> {
     let home = home_beside(&node.home);
     let pid = super::description::read_document(&home.join("data/LOCK")).ok()?.text().parse().ok()?;
-    Process::with_pid(pid).filter(|_| process::has_open_file_in(pid, &home))
+    Process::with_pid(pid).filter(|_| super::process_table::works_in(pid, &home))
 }
 
 /// Starts a node's signer unless it has none or it is running, and waits until it listens.
@@ -94,7 +94,7 @@ impl Network {
             }
             [&key, &signer].into_iter().try_for_each(|path| folder::require_inside(&self.folder, path))?;
             let (genesis, setting) = (self.genesis_path(), format!("signer.address={}", address(name)));
-            self.run(
+            process::run(
                 name,
                 Command::new(&self.binary)
                     .args(["signer", "init", "--home"])
@@ -105,19 +105,13 @@ impl Network {
                     .arg(&key),
             )?;
             self.stop(name).await?;
-            self.run(
+            process::run(
                 name,
                 Command::new(&self.binary).args(["config", "set", &setting, "--home"]).arg(&home),
             )?;
             std::fs::remove_file(&key).map_err(LocalError::file("remove", &key))?;
         }
         Ok(())
-    }
-
-    fn run(&self, node: &str, command: &mut Command) -> Result<(), LocalError> {
-        let output = command.stdin(Stdio::null()).output().map_err(LocalError::file("run", &self.binary))?;
-        let why = String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("error: ").to_owned();
-        if output.status.success() { Ok(()) } else { Err(LocalError::Process { node: node.into(), why }) }
     }
 
     /// Returns the process id of a node's signer, if that is running.

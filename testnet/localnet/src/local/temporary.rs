@@ -1,15 +1,21 @@
 //! A private network for one test.
 
-use super::Network;
 use super::error::LocalError;
+use super::{Network, conflicts, ports};
 use serde::Deserialize;
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 use witan_rpc::{Client, Writer};
 use witan_types::{Hash, SecretKey};
+
+/// The time allowed for the nodes to start again after a save or a revert.
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
+/// The most RPC ports from before reverts that are kept from reuse. Their clients stop retrying long before they are reused.
+const MAX_RETIRED_PORTS: usize = 512;
 
 /// The first line that `witan testnet up --temporary --json` prints.
 #[derive(Deserialize)]
@@ -52,6 +58,8 @@ impl Drop for Supervisor {
 #[derive(Debug)]
 pub struct TemporaryNetwork {
     network: Network,
+    /// The RPC ports that clients from before a revert may still call, oldest first.
+    retired_ports: Vec<u16>,
     _supervisor: Supervisor,
 }
 
@@ -87,7 +95,7 @@ impl TemporaryNetwork {
                 down.args(["testnet", "down", "--name", &name, "--dir"]).arg(&dir);
                 supervisor.fallback = Some((down, dir.clone()));
                 let network = Network::open(&dir, &name)?.with_binary(binary);
-                Ok(TemporaryNetwork { network, _supervisor: supervisor })
+                Ok(TemporaryNetwork { network, retired_ports: Vec::new(), _supervisor: supervisor })
             }
             Some(Started::Failed { error }) => Err(LocalError::Unable(error)),
             None => {
@@ -104,6 +112,43 @@ impl TemporaryNetwork {
     /// The network, to stop and start nodes.
     pub fn network_mut(&mut self) -> &mut Network {
         &mut self.network
+    }
+
+    /// Saves the state under a label, in place of any state with that label. All nodes restart, and clients stay valid.
+    ///
+    /// # Errors
+    /// Fails if the label is invalid, a file cannot be copied, or a node does not stop or start.
+    pub async fn save(&mut self, label: &str) -> Result<(), LocalError> {
+        // An invalid label must not leave the network stopped.
+        self.network.has_saved(label)?;
+        self.network.down().await?;
+        self.network.save(label)?;
+        self.resume().await
+    }
+
+    /// Returns to a saved state, for the next test. Get new clients and writers afterwards.
+    ///
+    /// Versions repeat after a revert, so an earlier test's lease would pass for the next holder's, and its retries would
+    /// commit. Unlike [`Network::revert`], this therefore moves the nodes to new ports, out of the reach of earlier clients.
+    ///
+    /// # Errors
+    /// Fails if no state has the label, a file cannot be copied, or a node does not stop or start.
+    pub async fn revert(&mut self, label: &str) -> Result<(), LocalError> {
+        self.network.require_saved(label)?;
+        self.network.down().await?;
+        let retired = &mut self.retired_ports;
+        retired.extend(self.network.description().nodes.iter().map(|node| node.ports).map(|[_, rpc, _]| rpc));
+        retired.drain(..retired.len().saturating_sub(MAX_RETIRED_PORTS));
+        self.network.revert(label)?;
+        self.network.change(|folder, description| {
+            conflicts::move_ports(folder, description, ports::find(description.nodes.len(), retired)?)
+        })?;
+        self.resume().await
+    }
+
+    async fn resume(&mut self) -> Result<(), LocalError> {
+        self.network.start_all()?;
+        self.network.wait_ready(READY_TIMEOUT).await
     }
 
     /// The key of a funded development account, counted from 0.

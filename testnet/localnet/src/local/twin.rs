@@ -30,6 +30,7 @@ impl Network {
         let heard: Vec<NodeEntry> =
             self.description.nodes.iter().filter(|node| audience.contains(&node.name)).cloned().collect();
         generate::write_twin(&twin, &first, &heard)?;
+        super::settings::apply(&self.folder, &self.binary, &twin)?;
         super::incarnation::install(&self.folder, &twin.home)?;
         // Without this marker, the twin would find its key's signatures in the chain and refuse to
         // vote.
