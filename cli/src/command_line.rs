@@ -1,5 +1,6 @@
 //! Parses the command line, and runs the command that it names.
 
+mod discovery;
 mod help;
 mod ignored;
 mod suggest;
@@ -18,6 +19,7 @@ use std::ffi::OsString;
 use std::future::Future;
 use std::path::Path;
 use std::sync::LazyLock;
+use witan_node::NodeError;
 
 /// The parsed command line.
 #[derive(clap::Parser, Debug)]
@@ -88,14 +90,17 @@ impl Cli {
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");
-        let (_, flags) = ignored::typed_flags(&command, &matches);
+        let (path, flags) = ignored::typed_flags(&command, &matches);
         cli.global.typed = flags.iter().filter_map(|arg| arg.get_long()).map(str::to_owned).collect();
         // `witan testnet env` leaves a node of one network in WITAN_RPC: whoever names another network means that one.
         if !typed("rpc") && (typed("name") || typed("dir")) {
             cli.global.rpc.clear();
         }
-        cli.home = owner::home_of(&matches, &cli.global.dir.join(&cli.global.name));
         cli.warnings = ignored::flags(&command, &matches);
+        if matches.value_source("dir") == Some(ValueSource::DefaultValue) {
+            cli.warnings.extend(discovery::apply(&path, &mut cli.global));
+        }
+        cli.home = owner::home_of(&matches, &cli.global.dir.join(&cli.global.name));
         cli.warnings.extend(ignored::variables(&command, std::env::vars_os()));
         if let Command::Start(args) = &cli.command {
             cli.warnings.extend(args.overridden_settings());
@@ -137,7 +142,7 @@ pub(crate) enum Command {
     /// Run a node in the foreground
     Start(start::Args),
     Signer(signer::Args),
-    /// Create, import and export key files, and list a node's public keys
+    /// Create, show, import and export key files, and list a node's public keys
     Keys(keys::Args),
     Token(token::Args),
     Genesis(genesis::Args),
@@ -230,6 +235,23 @@ fn as_client(context: &Context, command: impl Future<Output = Result<(), CliErro
 
 /// Runs a whole command, as the owner of `home` if there is one.
 pub(crate) fn run(command: Command, home: Option<&Path>, context: &Context) -> Result<(), CliError> {
+    let needs_existing_home = !matches!(command, Command::Start(_) | Command::Init(_));
+    match run_as_owner(command, home, context) {
+        // The usual advice, to create a home, would not help a user who means the node at that URL.
+        Err(CliError::Node(NodeError::NoHome { home, .. }))
+            if needs_existing_home && context.is_typed("rpc") =>
+        {
+            Err(CliError::failed(format!(
+                "this command works on a node's files, not over --rpc, and {} is not a node's home directory: run it on \
+                 the node's machine, with --home DIR",
+                home.display()
+            )))
+        }
+        result => result,
+    }
+}
+
+fn run_as_owner(command: Command, home: Option<&Path>, context: &Context) -> Result<(), CliError> {
     let Some(home) = home else { return dispatch(command, context) };
     let is_check =
         matches!(&command, Command::Config(args) if args.is_check()) || matches!(command, Command::Doctor(_));

@@ -27,6 +27,7 @@ const NODE_ERROR_TIMEOUT: Duration = Duration::from_secs(2);
 /// Runs the process's command line.
 #[doc(hidden)]
 pub fn main() -> ExitCode {
+    support::runtime::keep_exit_statuses();
     let words: Vec<OsString> = std::env::args_os().collect();
     if words.get(1).is_some_and(|word| word == commands::lock::watchdog::FLAG) {
         return ExitCode::from(report(Output::new(false), commands::lock::watchdog::run()));

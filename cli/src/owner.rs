@@ -36,7 +36,7 @@ pub(crate) fn home_of(mut matches: &ArgMatches, network: &Path) -> Option<PathBu
         ["config", "set"] => path("home").filter(|home| !Home::new(home).config_path().exists()),
         ["keys", "new" | "import"] => home_of_key(&path("out")?),
         // A temporary network, and a command without effect on homes.
-        ["testnet", "run"] | ["validator", "list"] => None,
+        ["testnet", "run" | "list"] | ["validator", "list"] => None,
         ["dev" | "testnet" | "validator", ..] => path("home").or_else(|| Some(network.join("n0"))),
         _ => path("home"),
     }

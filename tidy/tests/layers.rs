@@ -154,6 +154,7 @@ const CLI_SUPPORT_LAYERS: &[&str] = &[
     "outcome",
     "remote",
     "contact",
+    "names",
     "nodes",
     "contracts",
     "epoch_proofs",

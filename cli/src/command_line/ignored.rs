@@ -17,15 +17,16 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["genesis", "config", "doctor", "token"], &[RPC, "dir", "name"]),
     (&["contract new", "contract check"], &[RPC, "dir", "name"]),
     (&["verify", "bench", "contract encode"], &[RPC]),
-    (&["bench", "testnet run"], &["name"]),
+    (&["bench", "testnet run", "testnet list"], &["name"]),
     (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
     (&["dev", "testnet"], &["rpc-ca"]),
-    (&["testnet keys", "testnet logs", "testnet run", "testnet saved"], &["rpc-token"]),
+    (&["testnet keys", "testnet list", "testnet logs", "testnet run", "testnet saved"], &["rpc-token"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
-    (&["tx watch", "tx list"], SUBMITTING),
+    (&["tx watch", "tx list", "tx show"], SUBMITTING),
     (&["tx status"], &["from", "check", "commit", "expires", "dry-run"]),
-    (&["tx watch"], &["from"]),
+    (&["tx watch", "tx show"], &["from"]),
+    (&["tx watch", "tx list", "tx show", "tx status"], &["password-file"]),
     (&["tx approve", "tx force"], &["commit"]),
     (&["tx list", "state account"], &["hex"]),
     (&["state watch"], &["at"]),
@@ -51,9 +52,10 @@ const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 8] = [
     ("contract", "dry-run", &["wait"]),
 ];
 /// Commands with an unused flag, and the option that its user probably wants.
-const ALTERNATIVES: [(&str, &str, &str); 9] = [
+const ALTERNATIVES: [(&str, &str, &str); 10] = [
     ("init", "name", "--set node.name=NAME"),
     ("bench", "rpc", "`witan testnet load`"),
+    ("snapshot create", "rpc", "--home"),
     ("start", "rpc", "--rpc-listen"),
     ("start", "rpc-token", "--set rpc.auth=FILE"),
     ("start", "name", "--set node.name=NAME"),

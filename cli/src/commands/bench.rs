@@ -14,7 +14,7 @@ use crate::output::Table;
 use crate::profile;
 use crate::support::bad_lines::with_bad_lines;
 use crate::support::runtime::interrupted;
-use crate::support::text;
+use crate::support::text::{self, plural};
 use crate::support::transaction::Commit;
 use rate::Rate;
 use std::fmt;
@@ -366,7 +366,11 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
                         .await
                         .map_err(CliError::failed)
                 };
-                context.output.note(&format!("{}: {shards} shards, {share}% cross-shard", engine.label()));
+                context.output.note(&format!(
+                    "{}: {}, {share}% cross-shard",
+                    engine.label(),
+                    plural(shards, "shard")
+                ));
                 reports.push(on_a_network(args, spec, context, measured).await?);
             }
         }
@@ -462,7 +466,7 @@ async fn on_its_own_network(
 ) -> Result<BenchReport, CliError> {
     let suffix = if dead == 0 { String::new() } else { format!("-{dead}-dead") };
     let live = args.nodes - dead;
-    context.output.note(&format!("{loaded}: starting {live} of {} validators", args.nodes));
+    context.output.note(&format!("{loaded}: starting {live} of {}", plural(args.nodes, "validator")));
     let measured = async |network: &mut Network| {
         let plan = args.plan(start(network, live, args, context).await?, offer);
         bench::run_layout(&plan, args.layout(&plan).await?, &mut |what| context.output.note(what))

@@ -14,9 +14,11 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::files::write_document;
 use crate::output::Table;
+use crate::support::clock::date;
 use crate::support::contact::Contact;
 use crate::support::epoch_proofs::EpochProofs;
 use crate::support::follow;
+use crate::support::names::Names;
 use crate::support::remote::{failed, with_encoding, write_readable};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -162,17 +164,18 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let provable = async |document: Value, epochs: Vec<(GroupId, Epoch)>| {
         EpochProofs::fetch(contact.node(), epochs).await.map(|proofs| proofs.attach(document))
     };
+    let names = &mut Names::new(&contact, group, context);
     match args.what {
         What::Change(_) => Ok(()),
         What::Block { at, prove: true, out, .. } => {
             let at = if at == At::Latest { At::Sealed } else { at };
-            let (document, text) = proved_block(&contact, group, at).await?;
+            let (document, text) = proved_block(&contact, group, at, names).await?;
             finish(&document, text, out, context)
         }
         What::Block { at, txs, prove: false, out } => {
             let mut block = contact.ask(async |node| node.block(group, at, txs.into()).await).await?;
             let encoding = write_readable(&mut block, false);
-            finish(&with_encoding(&block, encoding)?, describe(&block), out, context)
+            finish(&with_encoding(&block, encoding)?, describe(&block, names).await, out, context)
         }
         What::Config => {
             let configuration = contact.node().configuration().await.map_err(failed)?;
@@ -188,7 +191,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let block = contact.ask(async |node| node.light_block(group, at).await).await?;
             let document = serde_json::to_value(&block).map_err(CliError::failed)?;
             let document = provable(document, vec![(group, block.epoch)]).await?;
-            finish(&document, light::describe_block(&block), out, context)
+            finish(&document, light::describe_block(&block, names).await, out, context)
         }
         What::Epoch { epoch, prove, out } => {
             let epoch =
@@ -211,7 +214,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let seal = contact.ask(async |node| node.seal(group, height).await).await?;
             let document = serde_json::to_value(&seal).map_err(CliError::failed)?;
             let document = provable(document, vec![(group, seal.epoch)]).await?;
-            finish(&document, describe_seal(&seal), out, context)
+            finish(&document, describe_seal(&seal, names).await, out, context)
         }
     }
 }
@@ -249,7 +252,12 @@ async fn sealed_height(contact: &Contact, group: GroupId, at: At) -> Result<Heig
 }
 
 /// A block with all its transactions and its seal: the document that `witan verify` takes.
-async fn proved_block(contact: &Contact, group: GroupId, at: At) -> Result<(Value, String), CliError> {
+async fn proved_block(
+    contact: &Contact,
+    group: GroupId,
+    at: At,
+    names: &mut Names<'_>,
+) -> Result<(Value, String), CliError> {
     let block = contact.ask(async |node| node.block(group, at, TransactionDetail::Full).await).await?;
     let seal = contact.ask(async |node| node.seal(group, block.height).await).await?;
     let epochs = EpochProofs::fetch(contact.node(), vec![(group, block.epoch)]).await?;
@@ -257,7 +265,7 @@ async fn proved_block(contact: &Contact, group: GroupId, at: At) -> Result<(Valu
     if let Some(object) = document.as_object_mut() {
         object.insert("seal".into(), serde_json::to_value(&seal).map_err(CliError::failed)?);
     }
-    Ok((document, format!("{}\n{}", describe(&block), describe_seal(&seal))))
+    Ok((document, format!("{}\n{}", describe(&block, names).await, describe_seal(&seal, names).await)))
 }
 
 async fn blocks(
@@ -280,38 +288,37 @@ async fn blocks(
         }
     }
     let document = serde_json::json!({ "items": items, "nextCursor": cursor });
-    context.output.result(&document, || {
-        let mut table = Table::new(["HEIGHT", "BLOCK", "PROPOSER", "TXS", "SEALED", "TIME"]);
-        for block in &items {
-            let sealed = if block.sealed { "yes" } else { "no" };
-            table.row([
-                block.height.to_string(),
-                block.block_id.to_string(),
-                block.proposer.to_string(),
-                block.tx_count.to_string(),
-                sealed.to_owned(),
-                block.time_ms.to_string(),
-            ]);
-        }
-        table.to_string()
-    });
+    let mut names = Names::new(contact, group, context);
+    let mut table = Table::new(["HEIGHT", "BLOCK", "PROPOSER", "TXS", "SEALED", "TIME"]);
+    for block in &items {
+        let sealed = if block.sealed { "yes" } else { "no" };
+        table.row([
+            block.height.to_string(),
+            block.block_id.to_string(),
+            names.of(block.epoch, &[block.proposer]).await,
+            block.tx_count.to_string(),
+            sealed.to_owned(),
+            date(block.time_ms),
+        ]);
+    }
+    context.output.result(&document, || table.to_string());
     Ok(())
 }
 
-fn describe(block: &BlockView) -> String {
+async fn describe(block: &BlockView, names: &mut Names<'_>) -> String {
     let root = block.state_root.map_or("not stored".to_owned(), |root| root.to_string());
     let sealed = if block.sealed { "sealed" } else { "not sealed yet" };
     let mut text = format!(
-        "block {} of group {}, {sealed}\nid          {}\nparent      {}\nproposer    validator {}, tag {}, epoch {}\n\
-         time        {} ms\nstate root  {root}\ntransactions {}",
+        "block {} of group {}, {sealed}\nid          {}\nparent      {}\nproposer    {}, tag {}, epoch {}\n\
+         time        {}\nstate root  {root}\ntransactions {}",
         block.height,
         block.group,
         block.block_id,
         block.parent,
-        block.proposer,
+        names.of(block.epoch, &[block.proposer]).await,
         block.tag,
         block.epoch,
-        block.time_ms,
+        date(block.time_ms),
         block.tx_count
     );
     let ids: Vec<String> = match &block.txs {
@@ -327,13 +334,12 @@ fn describe(block: &BlockView) -> String {
     text
 }
 
-fn describe_seal(seal: &SealView) -> String {
-    let signers: Vec<String> = seal.signers.iter().map(ToString::to_string).collect();
+async fn describe_seal(seal: &SealView, names: &mut Names<'_>) -> String {
     format!(
-        "seal of block {} of group {}, signed by validators {}\nblock       {}\nstate root  {}",
+        "seal of block {} of group {}, signed by {}\nblock       {}\nstate root  {}",
         seal.height,
         seal.group,
-        signers.join(", "),
+        names.of(seal.epoch, &seal.signers).await,
         seal.block_id,
         seal.state_root
     )

@@ -8,6 +8,7 @@ use crate::support::arguments::setting;
 use crate::support::clock::unix_ms;
 use crate::support::identity::Identity;
 use crate::support::signing::find_account;
+use crate::support::text::plural;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_input::Document;
@@ -226,15 +227,14 @@ impl AddAccount {
 }
 
 fn summary(genesis: &Genesis) -> String {
-    let count = |number: usize, noun: &str| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
     let Operators { accounts, threshold } = &genesis.operators;
     let threshold = if accounts.is_empty() { String::new() } else { format!(" (threshold {threshold})") };
     format!(
         "{}, {}, {}, {}{threshold}",
-        count(genesis.validators.len(), "validator"),
-        count(genesis.groups.len().saturating_sub(1), "shard"),
-        count(genesis.balances.len(), "funded account"),
-        count(accounts.len(), "operator")
+        plural(genesis.validators.len(), "validator"),
+        plural(genesis.groups.len().saturating_sub(1), "shard"),
+        plural(genesis.balances.len(), "funded account"),
+        plural(accounts.len(), "operator")
     )
 }
 

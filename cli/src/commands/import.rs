@@ -21,6 +21,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::support::remote::failed;
 use crate::support::signing;
+use crate::support::text::plural;
 use crate::support::views::slot_map;
 use dry_run::Preview;
 use groups::Groups;
@@ -66,6 +67,8 @@ pub(crate) struct Args {
     /// Signer: a development account index or a key file
     #[arg(long, default_value = DEFAULT_SIGNER, value_name = "KEY")]
     from: String,
+    #[command(flatten)]
+    password: signing::PasswordFile,
     /// Ignore the progress of earlier runs and import every record again
     #[arg(long)]
     again: bool,
@@ -105,7 +108,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 fn preview(args: &Args, input: &Input, screen: &mut Screen, context: &Context) -> Result<Counts, CliError> {
-    let signer = match screen.pause(|| signing::find(&args.from, context)) {
+    let signer = match screen.pause(|| signing::find(&args.from, &args.password, context)) {
         Ok(key) => Some(Account(key.public())),
         // The default signer belongs to a local network, which a dry run does not need.
         Err(_) if args.from == DEFAULT_SIGNER => None,
@@ -132,7 +135,7 @@ async fn load(
     screen: &mut Screen,
     context: &Context,
 ) -> Result<Counts, CliError> {
-    let key = screen.pause(|| signing::find(&args.from, context))?;
+    let key = screen.pause(|| signing::find(&args.from, &args.password, context))?;
     let signer = Account(key.public());
     let mut pool = Pool::find(context)?;
     let genesis = pool.genesis().await.map_err(failed)?;
@@ -172,8 +175,10 @@ async fn load(
     });
     let loaded =
         format!("every transaction committed; an earlier run loaded {} of the records", counts.loaded_before);
-    let last =
-        format!("{} transactions in {seconds:.1} s, {rate:.0} records per second", counts.transactions);
+    let last = format!(
+        "{} in {seconds:.1} s, {rate:.0} records per second",
+        plural(counts.transactions, "transaction")
+    );
     screen.summarize(&counts, input, extra, [&loaded, &last]);
     Ok(counts)
 }

@@ -14,9 +14,10 @@ use witan_node::keys::Access;
 const EXAMPLE: &str = "\
 Example:
   witan keys new --out operator.key --password-file secret.txt
+  witan keys show operator.key
   witan keys list --home /var/lib/witan";
 
-/// Create, import and export key files, and list a node's public keys.
+/// Create, show, import and export key files, and list a node's public keys.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -43,6 +44,12 @@ enum What {
     /// Write a key without encryption, for other tools
     #[command(after_help = "Example:\n  witan keys export operator.key --out operator.pem")]
     Export(transfer::Export),
+    /// Show a key file's public key and account; needs no password
+    #[command(after_help = "Example:\n  witan keys show operator.key")]
+    Show {
+        /// Key file
+        file: PathBuf,
+    },
     /// List the public keys in a node's home directory
     #[command(after_help = "Example:\n  witan keys list --home /var/lib/witan")]
     List {
@@ -69,6 +76,10 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         What::Import(args) => transfer::import(&args, context)?,
         What::Export(args) => transfer::export(&args, context)?,
+        What::Show { file } => {
+            let access = Access::from_environment().map_err(NodeError::from)?;
+            KeyReport::read("file", &file, access)?.print(context);
+        }
         What::List { home } => {
             let home = Home::new(home);
             // Listing keys does not require a valid configuration.

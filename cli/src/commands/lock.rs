@@ -59,6 +59,8 @@ pub(crate) struct Args {
     /// Signer: a development account index or a key file
     #[arg(long, default_value = "0", value_name = "KEY")]
     from: String,
+    #[command(flatten)]
+    password: signing::PasswordFile,
     /// Program to run, with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -83,7 +85,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let timed_out = || CliError::failed(format!("timed out waiting for the lock {key:?}"));
     let limit = args.timeout.unwrap_or(Duration::MAX);
     let deadline = sleep(limit);
-    let writer = timeout(limit.max(MIN_CONNECT_TIME), signing::writer(&args.from, context)).await;
+    let writer =
+        timeout(limit.max(MIN_CONNECT_TIME), signing::writer(&args.from, &args.password, context)).await;
     let writer = writer.map_err(|_| timed_out())??;
     let mut signals = Signals::listen().map_err(CliError::failed)?;
     let mut lease = acquire(&args, &writer, deadline, &mut signals, context).await?.ok_or_else(timed_out)?;

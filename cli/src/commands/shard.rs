@@ -12,7 +12,7 @@ use crate::support::contact::Contact;
 use crate::support::governance::Options;
 use crate::support::nodes::Nodes;
 use crate::support::remote::{failed, with_encoding, write_readable};
-use crate::support::text;
+use crate::support::text::{self, plural};
 use witan_rpc::{LockPage, ShardView, SlotRange};
 use witan_types::{EngineKind, GroupId, SlotAssignment};
 
@@ -185,7 +185,7 @@ fn show_locks(mut page: LockPage, hex: bool, context: &Context) -> Result<(), Cl
     }
     if !context.output.is_json() {
         let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };
-        context.output.note(&format!("{} locks{more}", page.items.len()));
+        context.output.note(&format!("{}{more}", plural(page.items.len(), "lock")));
     }
     let shown = if page.items.is_empty() { String::new() } else { table.to_string() };
     let encoding = write_readable(&mut page, hex);

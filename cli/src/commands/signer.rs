@@ -5,6 +5,7 @@ mod init;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::text::plural;
 use serde_json::json;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -136,11 +137,11 @@ fn status(home: &SignerHome, context: &Context) -> Result<(), CliError> {
     context.output.result(&document, || {
         let clients = report.clients.iter().map(|it| it.escape_debug().to_string()).collect::<Vec<_>>();
         let mut text = format!(
-            "Signer {id}\n  chain    {}\n  keys     {}\n  clients  {}\n  signed   {} statements since its start, and refused {}\n",
+            "Signer {id}\n  chain    {}\n  keys     {}\n  clients  {}\n  signed   {} since its start, and refused {}\n",
             report.chain,
             keys.join("\n           "),
             if clients.is_empty() { "none".into() } else { clients.join("\n           ") },
-            report.signed,
+            plural(report.signed, "statement"),
             report.refused
         );
         if !report.view.epochs.is_empty() {

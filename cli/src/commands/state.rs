@@ -8,11 +8,12 @@ use crate::error::CliError;
 use crate::files::write_document;
 use crate::output::Table;
 use crate::support::arguments::parse_at;
-use crate::support::clock::unix_ms;
+use crate::support::clock::{date, span, unix_ms};
 use crate::support::contact::Contact;
 use crate::support::epoch_proofs::EpochProofs;
 use crate::support::remote::{failed, with_encoding, write_readable};
 use crate::support::signing::find_account;
+use crate::support::text::plural;
 use crate::support::views::{place, warn_if_out_of_touch};
 use crate::support::{follow, text};
 use std::path::{Path, PathBuf};
@@ -206,9 +207,10 @@ fn show(
     if !context.output.is_json() {
         let proof = if value.proof.is_some() { ", with a proof" } else { "" };
         let what = if shown.is_some() { format!("version {}", value.version) } else { "absent".into() };
-        let left = |at_ms: u64| at_ms.saturating_sub(unix_ms()).div_ceil(1_000);
-        let expiry =
-            value.expires_at_ms.map_or(String::new(), |at_ms| format!(", expires in {} s", left(at_ms)));
+        let left = |at_ms: u64| span(at_ms.saturating_sub(unix_ms()).div_ceil(1_000).saturating_mul(1_000));
+        let expiry = value
+            .expires_at_ms
+            .map_or(String::new(), |at_ms| format!(", expires in {} ({})", left(at_ms), date(at_ms)));
         context.output.note(&format!("{what}{expiry}, {}{proof}", place(&value.at)));
     }
     context.output.value(&document, shown.unwrap_or_default());
@@ -230,8 +232,8 @@ fn show_slot(
     }
     if !context.output.is_json() {
         let proof = if view.proof.is_some() { ", with a proof" } else { "" };
-        let (count, slot) = (view.items.len(), view.slot);
-        context.output.note(&format!("{count} keys in slot {slot}, {}{proof}", place(&view.at)));
+        let (count, slot) = (plural(view.items.len(), "key"), view.slot);
+        context.output.note(&format!("{count} in slot {slot}, {}{proof}", place(&view.at)));
     }
     context.output.result(&document, || table.to_string());
     Ok(())

@@ -5,6 +5,7 @@ mod check;
 pub(crate) mod dev;
 mod fault;
 mod fork;
+mod list;
 mod live;
 mod load;
 mod logs;
@@ -12,14 +13,16 @@ mod nodes;
 mod report;
 mod run;
 mod saved;
+mod settings;
 mod temporary;
 mod up;
 mod watch;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::support::{governance, validators};
+use crate::support::{config, governance, validators};
 use std::time::Duration;
+use witan_node::home::Home;
 use witan_testnet::faults::stage;
 use witan_testnet::local::{Network, command, shell_quoted};
 
@@ -48,6 +51,9 @@ enum What {
     /// Stop all nodes, keeping their keys and data
     #[command(after_help = "Example:\n  witan testnet down")]
     Down,
+    /// List the local networks, and how many of their nodes run
+    #[command(after_help = "Example:\n  witan testnet list")]
+    List,
     /// Save the state of all nodes under a label
     #[command(after_help = saved::SAVE_EXAMPLE)]
     Save {
@@ -145,12 +151,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     // Also before nodes stop, because afterwards no quorum may be left to ask.
     let is_temporary = matches!(&args.what, What::Up(up) if up.temporary);
-    if !is_temporary && !matches!(args.what, What::Keys | What::Logs(_) | What::Run(_) | What::Start(_)) {
+    if !is_temporary
+        && !matches!(args.what, What::Keys | What::List | What::Logs(_) | What::Run(_) | What::Start(_))
+    {
         context.refresh_members().await;
     }
     match args.what {
         What::Up(args) => up::run(args, context).await,
         What::Down => down(context).await,
+        What::List => list::run(context),
         What::Save { label, force } => saved::save(&label, force, context).await,
         What::Revert { label } => saved::revert(&label, context).await,
         What::Saved { delete } => saved::list(delete.as_deref(), context),
@@ -237,7 +246,7 @@ async fn add(
     }
     let name = if votes { network.add_candidate()? } else { network.add_follower()? };
     if let Some(mode) = sync {
-        network.configure(&name, &format!("[sync]\nmode = \"{mode}\"\n"))?;
+        config::set(&Home::new(&network.node(&name)?.home), &[("sync.mode".into(), mode.into())])?;
     }
     access::warn_if_open(&network, network.node(&name)?, context);
     network.start(&name)?;

@@ -5,6 +5,7 @@ mod delete_prefix;
 mod file;
 mod force;
 mod listing;
+mod show;
 mod value;
 
 use crate::context::Context;
@@ -32,6 +33,7 @@ Example:
   witan tx transfer --to witan1... --amount 5 --dry-run    Preview the result without submitting
   witan tx send --file ops.json
   witan tx approve --set idleIntervalMs=2000
+  witan tx show 0x...
   witan tx watch 0x...
   witan tx list --account 1 --limit 50
   witan tx status 0x... --prove --json | witan verify -
@@ -166,6 +168,12 @@ enum What {
     #[command(after_help = "Example:\n  witan tx list --account 1 --limit 50\n\n\
         Here --from is an alternative to --account: it has no default, and nothing is signed.")]
     List(listing::Listing),
+    /// Show a transaction's signer, checks, ops, outcome and time
+    #[command(after_help = show::EXAMPLE)]
+    Show {
+        /// Transaction ID
+        id: TxId,
+    },
     /// Show the status of a submitted transaction
     #[command(after_help = "Example:\n  witan tx status 0x... --prove --json | witan verify -\n\n\
         Exits 0 if the transaction has committed. The command never waits; with --wait accepted it also exits 0\n\
@@ -199,7 +207,17 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let encoding = write_readable(&mut written, args.options.hex);
             write_document(path, &epochs.attach(with_encoding(&written, encoding)?))?;
         }
-        return report((status, &[]), (None, NO_SUMMARY), &epochs, &args.options, context);
+        let has_ops = show::latest_block(&status).is_some() && !prove && !context.output.is_json();
+        let reported = report((status, &[]), (None, NO_SUMMARY), &epochs, &args.options, context);
+        if has_ops {
+            context
+                .output
+                .note(&format!("For its ops, run `{}`.", context.command(&format!("tx show {id}"))));
+        }
+        return reported;
+    }
+    if let What::Show { id } = &args.what {
+        return show::run(*id, args.options.hex, context).await;
     }
     if let What::Watch { id, account } = &args.what {
         return watch(*id, account.as_deref(), args.options.hex, context).await;
@@ -292,6 +310,7 @@ impl What {
             | What::Force(_)
             | What::Approve(_)
             | What::List(_)
+            | What::Show { .. }
             | What::Status { .. }
             | What::Watch { .. } => Vec::new(),
         })

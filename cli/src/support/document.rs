@@ -11,6 +11,7 @@ mod state;
 
 pub(crate) use epoch::{checkpoint, learn};
 
+use crate::support::clock::date;
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use witan_input::Document;
@@ -159,8 +160,9 @@ fn value_view(value: StoredValue) -> ValueView {
 fn describe_block(at: &VerifiedBlock) -> String {
     let VerifiedBlock { group, epoch, height, block_id, time_ms } = at;
     format!(
-        "block {height} of group {group} ({block_id}, block time {time_ms} ms), sealed by a quorum of the \
-         group's validators in epoch {epoch}"
+        "block {height} of group {group} ({block_id}, block time {}), sealed by a quorum of the \
+         group's validators in epoch {epoch}",
+        date(*time_ms)
     )
 }
 

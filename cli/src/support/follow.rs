@@ -8,9 +8,12 @@ mod revert;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::clock::date;
 use crate::support::contact::Contact;
+use crate::support::names::Names;
 use crate::support::outcome::describe_failed_call;
 use crate::support::remote::{first_block, with_encoding, write_readable};
+use crate::support::runtime::exit_if_stalled;
 use crate::support::text;
 use feed::Feed;
 use futures::stream::{TryStreamExt as _, try_unfold};
@@ -19,6 +22,7 @@ use positions::{Positions, Watch};
 use revert::Revert;
 use serde::Serialize;
 use serde_json::Value;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use std::cell::RefCell;
 use std::num::NonZeroU64;
 use std::path::Path;
@@ -55,11 +59,15 @@ pub(crate) async fn blocks(group: GroupId, from: Option<Height>, context: &Conte
         txs: None,
         encoding: None,
     };
-    up_to(None, Some(group), &blocks, context, |news| {
+    let contact = Contact::find(context)?;
+    let mut names = Names::new(&contact, group, context);
+    up_to(None, Some(group), &blocks, context, async |news| {
         let BlockNews::Block(FollowedBlock { block, .. }) = &news;
+        let proposer = names.of(block.epoch, &[block.proposer]).await;
+        let (count, time) = (text::plural(block.tx_count, "transaction"), date(block.time_ms));
         let text = format!(
-            "block {} of group {}  {}  {} transactions  by validator {}  {} ms",
-            block.height, block.group, block.block_id, block.tx_count, block.proposer, block.time_ms
+            "block {} of group {}  {}  {count}  by {proposer}  {time}",
+            block.height, block.group, block.block_id
         );
         Ok((text, serde_json::to_value(&news).map_err(CliError::failed)?))
     })
@@ -77,7 +85,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
     let hosts = Hosts { contact: Contact::find(context)?, request: &steps, order: None, positions: None };
     // Before the first line is printed, so that the incarnation is the one that the user saw.
     let revert = Revert::from_now(&hosts.contact).await?;
-    let printing = print_until(None, None, &hosts, context, |news| {
+    let printing = print_until(None, None, &hosts, context, async |news| {
         if let TransactionNews::Status(status) = &news {
             newest = status.status;
         }
@@ -105,7 +113,7 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
 pub(crate) async fn account(account: Account, hex: bool, context: &Context) -> Result<(), CliError> {
     let (tx_id, account, encoding) = (None, Some(IdText(account)), None);
     let transactions = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
-    up_to(None, None, &transactions, context, |news| transaction_line(news, hex)).await
+    up_to(None, None, &transactions, context, async |news| transaction_line(news, hex)).await
 }
 
 fn transaction_line(mut news: TransactionNews, hex: bool) -> Result<Line, CliError> {
@@ -175,7 +183,7 @@ pub(crate) async fn state(
         encoding: None,
     };
     let hosts = Hosts { contact, request: &changes, order: Some(RefCell::default()), positions };
-    let printing = print_until(limit, None, &hosts, context, |mut news| {
+    let printing = print_until(limit, None, &hosts, context, async |mut news| {
         let StateNews::Change(StateChange { key, value, at, expired, previous, .. }) = &news;
         let show = |value: &Option<_>, none: &str| {
             value.as_ref().map_or(none.to_owned(), |value| text::show_value(value, hex))
@@ -224,7 +232,7 @@ pub(crate) async fn up_to<S: Follow>(
     group: Option<GroupId>,
     request: &dyn Fn(Option<GroupId>, Option<Since>) -> S,
     context: &Context,
-    line: impl FnMut(S::News) -> Result<Line, CliError>,
+    line: impl AsyncFnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
     let hosts = Hosts { contact: Contact::find(context)?, request, order: None, positions: None };
     print_until(limit, group, &hosts, context, line).await
@@ -235,16 +243,21 @@ async fn print_until<S: Follow>(
     group: Option<GroupId>,
     hosts: &Hosts<'_, S>,
     context: &Context,
-    mut line: impl FnMut(S::News) -> Result<Line, CliError>,
+    mut line: impl AsyncFnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
     // Before the first line is printed, so that whoever has read one may interrupt.
     let interrupted = signal(SignalKind::interrupt());
     let mut interrupted = interrupted
         .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
+    let positions = hosts.positions.clone();
+    // Without positions, SIGTERM has no handler.
+    let handled: &[i32] = if positions.is_some() { &[SIGINT, SIGTERM] } else { &[SIGINT] };
+    // A failure leaves earlier positions in the file, and stderr may be stalled too.
+    exit_if_stalled(handled, move || drop(positions.map(|positions| positions.save())))?;
     let mut printed = 0;
-    let print = |news| {
+    let print = async |news: S::News| {
         let after = S::position(&news).map(|position| Bookmark::new(position, S::generation(&news)));
-        let (text, json) = line(news)?;
+        let (text, json) = line(news).await?;
         if !context.output.has_reader(&json, || text) {
             return Ok(false);
         }
@@ -263,13 +276,14 @@ async fn print_all<S: Follow>(
     hosts: &Hosts<'_, S>,
     group: Option<GroupId>,
     context: &Context,
-    mut print: impl FnMut(S::News) -> Result<bool, CliError>,
+    mut print: impl AsyncFnMut(S::News) -> Result<bool, CliError>,
 ) -> Result<(), CliError> {
     let (output, failed) = (context.output, |error| hosts.failed(error));
     let (error, from, former) = match Feed::open(hosts, group, None, None).await {
         Ok(mut feed) => loop {
             let goes_on = match feed.next(output).await {
-                Ok(news) => news.map_or(Ok(false), &mut print)?,
+                Ok(Some(news)) => print(news).await?,
+                Ok(None) => false,
                 Err(error) => break (error, Some(feed.bookmarks()), Some(feed.node().clone())),
             };
             if !goes_on {
@@ -287,7 +301,9 @@ async fn print_all<S: Follow>(
         }))
     });
     let mut all = feeds.try_flatten_unordered(None);
-    while all.try_next().await.map_err(failed)?.map_or(Ok(false), &mut print)? {}
+    while let Some(news) = all.try_next().await.map_err(failed)?
+        && print(news).await?
+    {}
     Ok(())
 }
 

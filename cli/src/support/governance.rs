@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::support::contact::Contact;
 use crate::support::nodes::{Node, Nodes};
+use crate::support::signing::PasswordFile;
 use crate::support::text;
 use approvals::Approval;
 use serde::Serialize;
@@ -30,6 +31,8 @@ pub(crate) struct Options {
     /// Sign one approval with this key file or development account [default: enough development accounts]
     #[arg(long, value_name = "KEY")]
     pub(crate) from: Option<String>,
+    #[command(flatten)]
+    pub(crate) password: PasswordFile,
     /// Only print the plan
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -43,7 +46,13 @@ pub(crate) struct Options {
 
 impl Default for Options {
     fn default() -> Options {
-        Options { from: None, dry_run: false, force: false, timeout: DEFAULT_TIMEOUT }
+        Options {
+            from: None,
+            password: PasswordFile::default(),
+            dry_run: false,
+            force: false,
+            timeout: DEFAULT_TIMEOUT,
+        }
     }
 }
 
@@ -301,7 +310,7 @@ pub(crate) async fn approve(
     options: &Options,
     context: &Context,
 ) -> Result<(Report, Option<Goal>), CliError> {
-    let keys = signers(nodes, &node.view, options.from.as_deref(), context)?;
+    let keys = signers(nodes, &node.view, options, context)?;
     let stalled = nodes.stalled_groups().await;
     let (status, approvals, goal) = match approvals::submit(node, &plan, &keys, context).await? {
         Approval::Pending(approvals) => (Status::Pending, approvals, None),

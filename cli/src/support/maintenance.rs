@@ -4,6 +4,7 @@ pub(crate) mod fetch;
 
 use crate::error::CliError;
 use crate::output::Output;
+use crate::support::text::plural;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::cell::Cell;
@@ -110,8 +111,9 @@ pub(crate) fn size(bytes: u64) -> String {
 pub(crate) fn describe_export(manifest: &Manifest) -> String {
     let [keys, blocks, transactions] = ["state", "blocks", "transactions"].map(|table| manifest.rows(table));
     let bytes = size(manifest.files.iter().map(|file| file.bytes).sum());
+    let (keys, transactions) = (plural(keys, "key"), plural(transactions, "transaction"));
     match blocks {
-        0 => format!("{keys} keys ({bytes})"),
-        _ => format!("{keys} keys, {blocks} blocks and {transactions} transactions ({bytes})"),
+        0 => format!("{keys} ({bytes})"),
+        _ => format!("{keys}, {} and {transactions} ({bytes})", plural(blocks, "block")),
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod governance;
 pub(crate) mod identity;
 pub(crate) mod keys;
 pub(crate) mod maintenance;
+pub(crate) mod names;
 pub(crate) mod nodes;
 pub(crate) mod outcome;
 pub(crate) mod remote;

@@ -4,14 +4,30 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::support::nodes::Nodes;
 use crate::support::remote::failed;
-use std::path::Path;
+use crate::support::text::plural;
+use std::path::{Path, PathBuf};
 use witan_node::keys::{self, Access, PasswordSource};
 use witan_rpc::Writer;
+use witan_testnet::local::LocalError;
 use witan_types::{Account, Hash, PublicKey, SecretKey};
 
+/// The flag of the commands that sign with a key file.
+#[derive(clap::Args, Clone, Debug, Default)]
+pub(crate) struct PasswordFile {
+    /// Read the password of the --from key from the first line of this file instead of prompting
+    #[arg(long, global = true, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+}
+
 /// Connects a signer to all nodes that the command line means, so that it can fail over.
-pub(crate) async fn writer(from: &str, context: &Context) -> Result<Writer, CliError> {
-    Writer::connect(Nodes::find(context)?.into_clients(), find(from, context)?).await.map_err(failed)
+pub(crate) async fn writer(
+    from: &str,
+    password: &PasswordFile,
+    context: &Context,
+) -> Result<Writer, CliError> {
+    Writer::connect(Nodes::find(context)?.into_clients(), find(from, password, context)?)
+        .await
+        .map_err(failed)
 }
 
 /// The key that `--from` means: an index into the development accounts of the local network, or the path of a key
@@ -19,10 +35,13 @@ pub(crate) async fn writer(from: &str, context: &Context) -> Result<Writer, CliE
 ///
 /// # Errors
 /// If there is no such account or file.
-pub(crate) fn find(from: &str, context: &Context) -> Result<SecretKey, CliError> {
+pub(crate) fn find(from: &str, password: &PasswordFile, context: &Context) -> Result<SecretKey, CliError> {
     match account_index(from) {
         Some(index) => development_account(index, "--from ", context),
-        None => Ok(keys::load_with(Path::new(from), &PasswordSource::choose(None), access()?)?),
+        None => {
+            let source = PasswordSource::choose(password.password_file.as_deref());
+            Ok(keys::load_with(Path::new(from), &source, access()?)?)
+        }
     }
 }
 
@@ -66,16 +85,23 @@ pub(crate) fn development_account(
     context: &Context,
 ) -> Result<SecretKey, CliError> {
     let network = context.network().map_err(|error| {
-        CliError::failed(format!(
-            "{error}; {option}{index} refers to a development account of a local network: without one, pass a key file"
-        ))
+        let is_missing = matches!(error, CliError::Local(LocalError::Missing { .. }));
+        // A new local network would not help a user who has named a node.
+        CliError::failed(if is_missing && context.rpcs().next().is_some() {
+            format!(
+                "pass a key file with {option}FILE: development account {index} exists only on a local network. \
+                 `witan keys new --out FILE` creates a key"
+            )
+        } else {
+            format!(
+                "{error}; {option}{index} refers to a development account of a local network: without one, pass a key file"
+            )
+        })
     })?;
     let accounts = &network.description().accounts;
     let account = accounts.get(index).ok_or_else(|| {
-        let count = accounts.len();
-        CliError::Usage(format!(
-            "{option}{index}: the network has {count} development accounts, numbered from 0"
-        ))
+        let count = plural(accounts.len(), "development account");
+        CliError::Usage(format!("{option}{index}: the network has {count}, numbered from 0"))
     })?;
     let seed: Hash = account.secret.parse().map_err(|_| {
         CliError::failed(format!(

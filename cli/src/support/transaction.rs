@@ -11,6 +11,7 @@ use crate::error::CliError;
 use crate::support::epoch_proofs::EpochProofs;
 use crate::support::outcome::describe;
 use crate::support::remote::{with_encoding, write_readable};
+use crate::support::signing::PasswordFile;
 use crate::support::text;
 use serde_json::{Map, Value};
 use standing::Standing;
@@ -20,7 +21,7 @@ use witan_types::Check;
 use witan_types::genesis::Parameters;
 
 /// Who signs if nobody is named.
-pub(crate) const FIRST_ACCOUNT: &str = "0";
+const FIRST_ACCOUNT: &str = "0";
 
 /// The default of `--expires`.
 const DEFAULT_EXPIRY: Duration = Duration::from_secs(60);
@@ -35,6 +36,8 @@ pub(crate) struct Options {
     /// Signer: a development account index or a key file [default: 0]
     #[arg(long, global = true, value_name = "KEY")]
     pub(crate) from: Option<String>,
+    #[command(flatten)]
+    pub(crate) password: PasswordFile,
     /// Precondition, such as key=absent; repeatable. `witan tx --help` lists the forms
     #[arg(long, global = true, value_name = "CHECK")]
     check: Vec<String>,
@@ -56,6 +59,10 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    pub(crate) fn signer(&self) -> &str {
+        self.from.as_deref().unwrap_or(FIRST_ACCOUNT)
+    }
+
     pub(crate) fn checks(&self, context: &Context) -> Result<Vec<Check>, CliError> {
         let parse = |argument: &String| {
             check::parse(&check::with_address(argument, context)?, self.hex).map_err(CliError::Usage)

@@ -5,4 +5,5 @@ mod habits;
 pub(crate) mod import;
 mod input_files;
 mod mistakes;
+mod readable;
 mod untrusted;

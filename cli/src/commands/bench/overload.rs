@@ -3,6 +3,7 @@
 use super::{Args, LOAD_LIFETIME, Loaded, on_a_network, spec, start};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::text::plural;
 use witan_testnet::bench;
 use witan_testnet::local::{Network, Spec};
 
@@ -11,7 +12,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
     let mut reports = Vec::new();
     for loaded @ Loaded { engine, shards } in args.loaded() {
         let args = args.sized_for(engine);
-        context.output.note(&format!("{loaded}: starting {} validators", args.nodes));
+        context.output.note(&format!("{loaded}: starting {}", plural(args.nodes, "validator")));
         let measured = async |network: &mut Network| {
             let plan = args.plan(start(network, args.nodes, &args, context).await?, args.closed());
             bench::run_overload(&plan, &args.overload, &mut |what| context.output.note(what))

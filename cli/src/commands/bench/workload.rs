@@ -3,6 +3,7 @@
 use super::{Args, Loaded, fallbacks, on_a_network, spec, start};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::support::text::plural;
 use serde::Serialize;
 use std::fmt::Display;
 use witan_testnet::bench::{self, BenchNode, BenchPlan, HotKeysPlan, Mix, MixPlan};
@@ -112,7 +113,7 @@ async fn on_each_network<R: Serialize + Display>(
     let mut reports = Vec::new();
     for loaded @ Loaded { engine, shards } in args.loaded() {
         let args = args.sized_for(engine);
-        context.output.note(&format!("{loaded}: starting {} validators", args.nodes));
+        context.output.note(&format!("{loaded}: starting {}", plural(args.nodes, "validator")));
         let measured = async |network: &mut Network| {
             let nodes = start(network, args.nodes, &args, context).await?;
             fallbacks::explain(measure(network, nodes).await?, network).await

@@ -2,6 +2,7 @@
 
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::clock::date;
 use crate::support::remote::failed;
 use witan_rpc::{Client, EvidencePage};
 
@@ -33,7 +34,7 @@ pub(super) fn describe(page: &EvidencePage) -> String {
             item.group.to_string(),
             format!("{} ({})", item.name, item.validator),
             item.conflict.clone(),
-            item.seen_ms.to_string(),
+            date(item.seen_ms),
         ]);
     }
     table.to_string()

@@ -1,21 +1,23 @@
 //! What people read of light blocks and epochs.
 
 use crate::output::lines;
+use crate::support::clock::date;
+use crate::support::names::Names;
+use crate::support::text::plural;
 use witan_rpc::{EpochView, LightBlockView};
 use witan_types::GroupId;
 
-pub(super) fn describe_block(block: &LightBlockView) -> String {
-    let signers: Vec<String> = block.signers.iter().map(ToString::to_string).collect();
+pub(super) async fn describe_block(block: &LightBlockView, names: &mut Names<'_>) -> String {
     format!(
-        "block {} of group {}, epoch {}, sealed by validators {}\nid          {}\nparent      {}\ntime        {} ms\n\
+        "block {} of group {}, epoch {}, sealed by {}\nid          {}\nparent      {}\ntime        {}\n\
          state root  {}",
         block.height,
         block.group,
         block.epoch,
-        signers.join(", "),
+        names.of(block.epoch, &block.signers).await,
         block.block_id,
         block.parent,
-        block.time_ms,
+        date(block.time_ms),
         block.state_root
     )
 }
@@ -34,13 +36,13 @@ pub(super) fn describe_epoch(epoch: &EpochView) -> String {
         None => "is active".into(),
     };
     let head = format!(
-        "epoch {} of group {}: {} ({}), quorum {} of {} members; it {until}",
+        "epoch {} of group {}: {} ({}), quorum {} of {}; it {until}",
         epoch.epoch,
         epoch.group,
         epoch.engine,
         epoch.faults,
         epoch.quorum,
-        epoch.members.len()
+        plural(epoch.members.len(), "member")
     );
     let members = epoch.members.iter().map(|it| format!("  {}  {}  {}", it.index, it.name, it.key));
     lines([head, format!("hash  {}", epoch.hash)].into_iter().chain(members))

@@ -57,7 +57,8 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         encoding: None,
     };
     let group = args.group.map(GroupId);
-    match (follow::up_to(args.limit, group, &request, context, |news| line(&news, args)).await, advice) {
+    match (follow::up_to(args.limit, group, &request, context, async |news| line(&news, args)).await, advice)
+    {
         (Err(CliError::Failed(error)), Some(advice)) => Err(CliError::Failed(format!("{error}\n{advice}"))),
         (result, _) => result,
     }

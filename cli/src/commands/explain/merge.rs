@@ -1,6 +1,7 @@
 //! One paragraph for a network, of what its nodes say: those that don't answer first, then those that can't reach each
 //! other, then whatever else the nodes find.
 
+use crate::support::text::plural;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -394,7 +395,7 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
         sentences.extend(alike.first().map(|finding| finding.fix.clone()));
     }
     if more > 0 {
-        sentences.push(format!("{more} more findings: see --json."));
+        sentences.push(format!("{}: see --json.", plural(more, "more finding")));
     }
     sentences
 }

@@ -7,6 +7,7 @@ use crate::support::clock::unix_ms;
 use crate::support::governance::{self, Options, approvals};
 use crate::support::nodes::Nodes;
 use crate::support::remote::failed;
+use crate::support::text::plural;
 use crate::support::{signing, text};
 use serde_json::json;
 use std::time::Duration;
@@ -47,6 +48,8 @@ pub(super) enum What {
         /// Key file or development account that has the permission
         #[arg(long, value_name = "KEY")]
         from: String,
+        #[command(flatten)]
+        password: signing::PasswordFile,
         /// What to balance
         #[arg(long, value_enum, default_value_t = Measure::Load)]
         by: Measure,
@@ -62,8 +65,8 @@ pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
             (signing::find_public(&account, "ACCOUNT", context)?, max_slots, every, options)
         }
         What::Revoke(options) => (PublicKey([0; 32]), 0, Duration::ZERO, options),
-        What::Run { from, by, once } => {
-            return serve(&signing::find(&from, context)?, by, once, context).await;
+        What::Run { from, password, by, once } => {
+            return serve(&signing::find(&from, &password, context)?, by, once, context).await;
         }
     };
     let interval_seconds = u32::try_from(every.as_secs()).unwrap_or(u32::MAX);
@@ -77,7 +80,9 @@ async fn serve(key: &SecretKey, by: Measure, once: bool, context: &Context) -> R
     loop {
         let count: usize = ranges.iter().map(|range| (range.first..=range.last).len()).sum();
         if count > 0 || once {
-            context.output.result(&json!({ "ranges": ranges }), || format!("Started to move {count} slots."));
+            context.output.result(&json!({ "ranges": ranges }), || {
+                format!("Started to move {}.", plural(count, "slot"))
+            });
         }
         if once {
             return Ok(());

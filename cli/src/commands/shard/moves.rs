@@ -8,6 +8,7 @@ use crate::support::clock::unix_ms;
 use crate::support::governance::{self, Options, Report, Status};
 use crate::support::nodes::{Node, Nodes};
 use crate::support::remote::failed;
+use crate::support::text::plural;
 use crate::support::views::slot_map;
 use futures::future::join_all;
 use std::time::{Duration, Instant};
@@ -218,6 +219,7 @@ fn progress(item: &MoveView) -> String {
         (None, Some(seconds), _) => {
             format!("copied; handover in {seconds} s, when older transactions have expired")
         }
+        (None, None, Some(1)) => format!("{stage}, 1 entry sent"),
         (None, None, Some(sent)) => format!("{stage}, {sent} entries sent"),
         (None, None, None) => stage,
     }
@@ -243,7 +245,12 @@ pub(super) async fn list(context: &Context) -> Result<(), CliError> {
     let mut lines = vec![if list.items.is_empty() { "No slot has moved.".into() } else { table.to_string() }];
     lines.extend(list.shards.iter().map(describe_shard));
     lines.extend(list.rebalancer.iter().map(|it| {
-        format!("{} may move up to {} slots every {} s", it.account, it.max_slots, it.interval_seconds)
+        format!(
+            "{} may move up to {} every {} s",
+            it.account,
+            plural(it.max_slots, "slot"),
+            it.interval_seconds
+        )
     }));
     context.output.result(&list, || lines.join("\n"));
     Ok(())

@@ -6,7 +6,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use crate::support::governance::{Options, Report};
 use crate::support::nodes::{Node, Nodes};
-use crate::support::text;
+use crate::support::text::{self, plural};
 use serde::Serialize;
 use witan_ledger::SLOTS;
 use witan_ledger::moves::planner::{Rebalance, rebalance};
@@ -159,7 +159,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
             "Nothing to move: the shards are within the tolerance, or no move would help.".into()
         }
         Some(report) => report.describe(context),
-        None => format!("The plan moves {count} slots. Add --apply to run it."),
+        None => format!("The plan moves {}. Add --apply to run it.", plural(count, "slot")),
     });
     Ok(())
 }

@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Shade;
+use crate::support::text::plural;
 use serde::Serialize;
 use std::time::Duration;
 use witan_testnet::sim::{Costs, Hardware, Offered, Prediction, Prospect, REGIONS, Scenario, run};
@@ -121,9 +122,10 @@ pub(super) fn predict(args: &PredictArgs, context: &Context) -> Result<(), CliEr
     let document =
         Document { engine, nodes, shards, machines, cores, regions, prediction: prediction.clone() };
     context.output.result(&document, || {
-        let (engine, groups) = (engine.label(), if shards == 1 { "group" } else { "groups" });
+        let (engine, nodes, groups) = (engine.label(), plural(nodes, "validator"), plural(shards, "group"));
+        let (machines, cores) = (plural(machines, "machine"), plural(cores, "core"));
         format!(
-            "{engine}, {nodes} validators, {shards} {groups}, {machines} machines of {cores} cores: a prediction, not a measurement\n\
+            "{engine}, {nodes}, {groups}, {machines} of {cores}: a prediction, not a measurement\n\
              {prediction}"
         )
     });

@@ -4,9 +4,10 @@ use super::shorten;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Table};
+use crate::support::clock::date;
 use crate::support::contact::Contact;
 use crate::support::remote::{with_encoding, write_readable};
-use crate::support::text;
+use crate::support::text::{self, plural};
 use crate::support::views::{place, warn_if_out_of_touch};
 use witan_rpc::HistoryPage;
 use witan_rpc::{ClientError, RpcError};
@@ -30,11 +31,11 @@ pub(super) async fn show(
     let mut table = Table::new(["BLOCK", "TIME", "VALUE"]);
     for item in &page.items {
         let value = item.value.as_ref().map_or("(deleted)".to_owned(), |value| text::whole_value(value, hex));
-        table.row([item.height.to_string(), item.time_ms.to_string(), shorten(&value)]);
+        table.row([item.height.to_string(), date(item.time_ms), shorten(&value)]);
     }
     if !context.output.is_json() {
         let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };
-        context.output.note(&format!("{} versions {}{more}", page.items.len(), place(&page.at)));
+        context.output.note(&format!("{} {}{more}", plural(page.items.len(), "version"), place(&page.at)));
     }
     let shown = if page.items.is_empty() { String::new() } else { table.to_string() };
     let encoding = write_readable(&mut page, hex);

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::support::contact::Contact;
 use crate::support::remote::{with_encoding, write_readable};
-use crate::support::text;
+use crate::support::text::{self, plural};
 use crate::support::views::{place, warn_if_out_of_touch};
 use witan_rpc::server::ScanRange;
 use witan_rpc::{At, Order, ReadPoint, ScanPage};
@@ -108,7 +108,7 @@ fn print(Found { mut page, at }: Found, hex: bool, context: &Context) -> Result<
             0 | 1 => at.iter().map(place).collect::<Vec<_>>().join(", "),
             shards => format!("in one view of {shards} shards"),
         };
-        context.output.note(&format!("{} keys {view}{more}", page.items.len()));
+        context.output.note(&format!("{} {view}{more}", plural(page.items.len(), "key")));
     }
     let mut document = with_encoding(&page, encoding)?;
     if let Some(object) = document.as_object_mut().filter(|_| at.len() > 1) {

@@ -16,6 +16,7 @@ Example:
   witan dev                Run four validators until Ctrl-C
   witan dev -d             Run them in the background, until `witan testnet down`
   witan dev --reset -s 2   Start over, with two shards and the same accounts
+  witan dev --set log.level=debug
 
 This is `witan testnet up` with --protocol latest and --seed 0, and all `witan testnet` commands work on its network.
 Everybody knows the keys of that seed: never use them elsewhere.";

@@ -2,6 +2,7 @@
 
 use super::watch::look::transactions;
 use crate::context::Context;
+use crate::support::text::plural;
 use std::time::{Duration, Instant};
 use witan_testnet::local::Network;
 use witan_types::{GroupId, Height};
@@ -34,7 +35,7 @@ impl Pace {
     async fn look(&mut self, network: &Network) -> String {
         let reports = network.status().await;
         let running = reports.iter().filter(|report| report.pid.is_some()).count();
-        let nodes = format!("{running}/{} nodes", reports.len());
+        let nodes = format!("{running}/{}", plural(reports.len(), "node"));
         // The pace is that of the first shard.
         let running = reports.iter().flat_map(|report| &report.status).flat_map(|status| &status.groups);
         let shard = running.map(|it| it.group).filter(|it| *it != GroupId::ROOT).min().unwrap_or(GroupId(1));

@@ -5,13 +5,15 @@ use super::nodes::{self, Whole};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Output, Shade};
-use crate::support::clock::unix_ms;
+use crate::support::clock::{date, unix_ms};
+use crate::support::maintenance::size;
 use crate::support::text;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::fs::File;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use sysinfo::{Cpu, CpuRefreshKind, MemoryRefreshKind, RefreshKind, System};
 use witan_rpc::{TrustRoots, redact_url};
 use witan_testnet::check::Node;
 use witan_testnet::check::acknowledged::{self, Acknowledged, Generations};
@@ -198,7 +200,7 @@ fn shown(report: &LoadReport, output: Output) -> String {
 }
 
 fn write_page(path: &Path, report: &LoadReport) -> Result<(), CliError> {
-    let about = About { command: command(), machine: machine(), when: when() };
+    let about = About { command: command(), machine: machine(), when: date(unix_ms()) };
     let refuse = |error| CliError::failed(format!("can't write {}: {error}", path.display()));
     std::fs::write(path, page(report, &about)).map_err(refuse)
 }
@@ -219,42 +221,15 @@ fn command() -> String {
 /// What the load ran on.
 fn machine() -> String {
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let field = |file: &str, name: &str| {
-        let text = std::fs::read_to_string(file).ok()?;
-        let line = text.lines().find(|line| line.starts_with(name))?;
-        Some(line.split_once(':')?.1.trim().to_owned())
-    };
-    let model = field("/proc/cpuinfo", "model name").unwrap_or_else(|| std::env::consts::ARCH.to_owned());
-    let memory = field("/proc/meminfo", "MemTotal").unwrap_or_default();
-    format!("{cores} cores of {model}, {memory} of memory, {}", std::env::consts::OS)
-}
-
-/// The time of day, for people, UTC.
-fn when() -> String {
-    let seconds = unix_ms() / 1000;
-    let (day, second) = (seconds / 86_400, seconds % 86_400);
-    let (year, month, day) = date(day);
-    format!("{year}-{month:02}-{day:02} {:02}:{:02} UTC", second / 3600, second / 60 % 60)
-}
-
-/// The date of a day since 1970-01-01, in the Gregorian calendar.
-fn date(mut days: u64) -> (u64, u64, u64) {
-    let leap = |year: u64| year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let mut year = 1970;
-    while days >= 365 + u64::from(leap(year)) {
-        days -= 365 + u64::from(leap(year));
-        year += 1;
-    }
-    let february = 28 + u64::from(leap(year));
-    let mut month = 1;
-    for length in [31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30] {
-        if days < length {
-            break;
-        }
-        days -= length;
-        month += 1;
-    }
-    (year, month, days + 1)
+    let wanted = RefreshKind::nothing()
+        .with_cpu(CpuRefreshKind::nothing())
+        .with_memory(MemoryRefreshKind::nothing().with_ram());
+    let system = System::new_with_specifics(wanted).ok();
+    let brand = system.as_ref().and_then(|system| system.cpus().first()).map(Cpu::brand);
+    let model = brand.filter(|brand| !brand.is_empty()).unwrap_or(std::env::consts::ARCH);
+    let bytes = system.as_ref().map(System::total_memory).filter(|bytes| *bytes > 0);
+    let memory = bytes.map(|bytes| format!("{} of memory, ", size(bytes))).unwrap_or_default();
+    format!("{} of {model}, {memory}{}", text::plural(cores, "core"), std::env::consts::OS)
 }
 
 /// The progress bar; without a terminal there is none.
@@ -302,10 +277,8 @@ mod tests {
     }
 
     #[test]
-    fn days_have_their_dates() {
-        assert_eq!(date(0), (1970, 1, 1));
-        assert_eq!((date(59), date(365)), ((1970, 3, 1), (1971, 1, 1)));
-        assert_eq!((date(789), date(790)), ((1972, 2, 29), (1972, 3, 1)));
-        assert_eq!(date(20_453), (2025, 12, 31));
+    fn the_machine_has_cores_and_memory() {
+        let machine = machine();
+        assert!(machine.contains(" core") && machine.contains("B of memory, "), "{machine}");
     }
 }

@@ -91,11 +91,12 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         context.output.result(&newest, || newest.iter().map(|line| format!("{line}\n")).collect());
         return Ok(());
     }
-    show(&newest, context);
-    loop {
+    let mut lines = newest;
+    while show(&lines, context) {
         tokio::time::sleep(POLL).await;
-        show(&read_all(&mut logs, usize::MAX)?, context);
+        lines = read_all(&mut logs, usize::MAX)?;
     }
+    Ok(())
 }
 
 /// The last whole lines that each node wrote since the last look, this many at most.
@@ -110,11 +111,9 @@ fn read_all(logs: &mut [Log], most: usize) -> Result<Vec<Line>, CliError> {
     Ok(all)
 }
 
-/// Each line by itself, as JSON too: there are more to come.
-fn show(lines: &[Line], context: &Context) {
-    for line in lines {
-        context.output.line(&serde_json::json!(line), || line.to_string());
-    }
+/// Prints each line by itself, as JSON too, because more will follow. Returns false once nobody reads them.
+fn show(lines: &[Line], context: &Context) -> bool {
+    lines.iter().all(|line| context.output.has_reader(&serde_json::json!(line), || line.to_string()))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! What a network looks like to its user.
 
 use crate::output::{Output, Shade, Table};
+use crate::support::text::plural;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -76,7 +77,10 @@ pub(super) fn status(reports: &[NodeReport], description: &Description, output: 
     let shade = if ready == reports.len() { Shade::Green } else { Shade::Red };
     let engines = engines(reports);
     let under = if engines.is_empty() { String::new() } else { format!(", running {engines}") };
-    format!("{table}\n{}", output.shade(shade, format!("{ready} of {} nodes ready{under}", reports.len())))
+    format!(
+        "{table}\n{}",
+        output.shade(shade, format!("{ready} of {} ready{under}", plural(reports.len(), "node")))
+    )
 }
 
 /// The engines of the groups, if a node answers.

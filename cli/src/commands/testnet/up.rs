@@ -5,7 +5,7 @@ mod options;
 pub(super) use options::Args;
 
 use super::fork::Source;
-use super::{dev, fault, live, report, temporary};
+use super::{dev, fault, live, report, settings, temporary};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::support::bad_lines::with_bad_lines;
@@ -29,6 +29,7 @@ const READY_PER_NODE: Duration = Duration::from_secs(4);
 /// # Errors
 /// If it can't be made or started, or a node has no block in time.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    settings::check(&args.set)?;
     let (protocol, source) = (args.protocol()?, read_source(&args, context)?);
     let interrupted = interrupted()?;
     if !args.temporary {
@@ -164,6 +165,7 @@ fn announce(
 async fn prepare(args: &Args, source: Option<&Source>, context: &Context) -> Result<Network, CliError> {
     let token = context.rpc_token()?;
     let mut network = create_or_open(args, source, context).await?.with_token(token.as_deref());
+    network.set_on_all_nodes(&args.set).await?;
     if args.signers {
         network.move_keys_to_signers(&network.node_names()).await?;
     }

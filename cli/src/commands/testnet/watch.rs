@@ -9,8 +9,9 @@ use super::access::{self, Need};
 use super::report;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::support::runtime::interrupted;
+use crate::support::runtime::{exit_if_stalled, interrupted};
 use look::Observer;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::time::Duration;
 use terminal::Screen;
 use tokio::time::{MissedTickBehavior, interval};
@@ -27,6 +28,7 @@ pub(super) async fn run(context: &Context) -> Result<(), CliError> {
     let network = access::network(Need::Read, context).await?;
     let mut interrupted = std::pin::pin!(interrupted()?);
     if !context.output.is_live() {
+        exit_if_stalled(&[SIGINT, SIGTERM, SIGHUP], || {})?;
         return tokio::select! {
             ended = print(network, context) => ended,
             () = &mut interrupted => Ok(()),

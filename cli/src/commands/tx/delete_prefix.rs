@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::error::CliError;
 use crate::support::contact::Contact;
-use crate::support::transaction::{FIRST_ACCOUNT, Options};
+use crate::support::transaction::Options;
 use crate::support::{governance, signing, text};
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -41,12 +41,12 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
     } else if checks.iter().any(|check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. })) {
         governance::upgrade_local(LEASES_PROTOCOL, context).await?;
     }
-    let writer = signing::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;
+    let writer = signing::writer(options.signer(), &options.password, context).await?;
     let (mut deleted, mut noted) = (0, Instant::now());
     let progress = |count| {
         deleted = count;
         if noted.elapsed() >= PROGRESS_INTERVAL {
-            context.output.note(&format!("{count} keys deleted so far"));
+            context.output.note(&format!("{} deleted so far", keys(count)));
             noted = Instant::now();
         }
     };
@@ -60,7 +60,7 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
 }
 
 fn keys(count: usize) -> String {
-    format!("{count} key{}", if count == 1 { "" } else { "s" })
+    text::plural(count, "key")
 }
 
 async fn count(range: &ScanRange, context: &Context) -> Result<usize, CliError> {

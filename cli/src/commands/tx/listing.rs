@@ -3,8 +3,10 @@
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
+use crate::support::clock::date;
 use crate::support::contact::Contact;
 use crate::support::signing::find_account;
+use crate::support::text::plural;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use witan_rpc::{AccountRole, ClientError, RpcError, TransactionPage};
@@ -48,8 +50,8 @@ impl Listing {
             let places: Vec<String> =
                 page.at.iter().map(|at| format!("{} of group {}", at.height, at.group)).collect();
             let more = if more { "; raise --limit to see more" } else { "" };
-            let count = page.items.len();
-            context.output.note(&format!("{count} transactions up to block {}{more}", places.join(", ")));
+            let count = plural(page.items.len(), "transaction");
+            context.output.note(&format!("{count} up to block {}{more}", places.join(", ")));
         }
         let mut document = serde_json::to_value(&page).map_err(CliError::failed)?;
         if let Some(object) = document.as_object_mut() {
@@ -139,7 +141,7 @@ fn table(page: &TransactionPage) -> Table {
         table.row([
             item.height.to_string(),
             item.group.to_string(),
-            item.time_ms.to_string(),
+            date(item.time_ms),
             format!("{}{reason}", item.status.name()),
             item.role.map_or("", AccountRole::name).to_owned(),
             item.signer.to_string(),

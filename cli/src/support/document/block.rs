@@ -1,7 +1,9 @@
 //! Blocks with their transactions, and seals.
 
 use super::{Proved, compare, object};
+use crate::support::clock::date;
 use crate::support::epoch_proofs::with_remedy;
+use crate::support::text::plural;
 use serde::Deserialize as _;
 use serde::de::value::MapDeserializer;
 use serde_json::{Map, Value};
@@ -56,13 +58,13 @@ pub(super) fn verify(document: &Map<String, Value>, verifier: &Verifier) -> Resu
     compare(document, &object(&block)?, &["seal", "encoding", "txs"])?;
     verify_transactions(&block)?;
     let statement = format!(
-        "block {} of group {} ({}, block time {} ms) is final and contains exactly the {} transactions \
+        "block {} of group {} ({}, block time {}) is final and contains exactly the {} \
          shown: it is sealed by {} of the group's validators in epoch {}, a quorum, with state root {}.",
         block.height,
         block.group,
         block.block_id,
-        block.time_ms,
-        block.tx_count,
+        date(block.time_ms),
+        plural(block.tx_count, "transaction"),
         sealed.seal.signatures.signers.count(),
         block.epoch,
         outcome.state_root

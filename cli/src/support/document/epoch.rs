@@ -2,6 +2,7 @@
 
 use super::{Proved, compare, decode, describe_block, object, proof_of, read};
 use crate::support::epoch_proofs::with_remedy;
+use crate::support::text::plural;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, EpochRecord, PortableEpoch};
@@ -122,7 +123,7 @@ pub(super) fn verify_light(document: &Map<String, Value>, verifier: &mut Verifie
     let at = VerifiedBlock { group, epoch, height, block_id: outcome.block_id, time_ms };
     let steps = match taken {
         0 => String::new(),
-        count => format!(" The verification followed {count} epoch changes of the root group."),
+        count => format!(" The verification followed {} of the root group.", plural(count, "epoch change")),
     };
     let statement =
         format!("{} is final, with state root {}.{steps}", describe_block(&at), outcome.state_root);

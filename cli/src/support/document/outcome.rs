@@ -3,6 +3,7 @@
 use super::{Proved, compare, decode, describe_block, object, value_view};
 use crate::support::epoch_proofs::with_remedy;
 use crate::support::outcome::describe_calls;
+use crate::support::text::plural;
 use serde_json::{Map, Value};
 use witan_ledger::{PortableOutcome, Read, TransactionOutcome};
 use witan_light::{VerifiedBlock, VerifiedOutcome, Verifier};
@@ -47,8 +48,8 @@ fn describe(outcome: &VerifiedOutcome) -> String {
         .reason()
         .map_or("committed".into(), |reason| format!("{verb} ({reason}) without any effect"));
     let ops = transaction.as_ref().map_or(String::new(), |signed| {
-        let ops = signed.transaction.ops.len();
-        format!(", signed by {}, with {ops} ops,", signed.transaction.signer)
+        let ops = plural(signed.transaction.ops.len(), "op");
+        format!(", signed by {}, with {ops},", signed.transaction.signer)
     });
     let mut text = format!("transaction {}{ops} {how} in {}.", receipt.id, describe_block(at));
     let commits = matches!(receipt.outcome, TransactionOutcome::Applied { .. });

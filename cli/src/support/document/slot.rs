@@ -2,6 +2,7 @@
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
 use crate::support::epoch_proofs::with_remedy;
+use crate::support::text::plural;
 use serde_json::{Map, Value};
 use witan_ledger::{PortableSlotProof, SlotEntry};
 use witan_light::{VerifiedSlot, Verifier};
@@ -16,10 +17,10 @@ pub(super) fn verify(
     let VerifiedSlot { at, slot, entries } =
         verifier.verify_slot(&portable).map_err(|error| with_remedy(&error))?;
     let statement = format!(
-        "after {}, slot {slot} held exactly the {} keys shown, and every other key of the slot was absent. \
+        "after {}, slot {slot} held exactly the {} shown, and every other key of the slot was absent. \
          The proof does not cover later blocks.",
         describe_block(&at),
-        entries.len()
+        plural(entries.len(), "key")
     );
     let item = |SlotEntry { key, entry }: SlotEntry| ScanItem {
         provisional: false,

@@ -1,7 +1,9 @@
 //! What a key held.
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
+use crate::support::clock::date;
 use crate::support::epoch_proofs::with_remedy;
+use crate::support::text::plural;
 use serde_json::{Map, Value};
 use witan_light::{Entry, PortableStateProof, Value as StoredValue, VerifiedBlock, VerifiedEntry, Verifier};
 use witan_rpc::{Encoded as _, ProofView, ReadPoint, StateValue};
@@ -29,14 +31,15 @@ fn describe_entry(entry: &VerifiedEntry) -> String {
     let held = match entry.entry.as_ref().map(|Entry { value, version }| (value, version.0)) {
         None => "held no value".to_owned(),
         Some((StoredValue::Bytes(bytes), version)) => {
-            format!("held the {} bytes shown, at version {version}", bytes.len())
+            format!("held the {} shown, at version {version}", plural(bytes.len(), "byte"))
         }
         Some((StoredValue::Expiring { bytes, expires_at_ms }, version)) => format!(
-            "held the {} bytes shown, at version {version}, to expire at Unix time {expires_at_ms} ms",
-            bytes.len()
+            "held the {} shown, at version {version}, to expire at {}",
+            plural(bytes.len(), "byte"),
+            date(*expires_at_ms)
         ),
         Some((StoredValue::List(items), version)) => {
-            format!("held a list of the {} items shown, at version {version}", items.len())
+            format!("held a list of the {} shown, at version {version}", plural(items.len(), "item"))
         }
         Some((StoredValue::Counter(count), version)) => {
             format!("held the counter value {count}, at version {version}")

@@ -3,9 +3,9 @@
 use crate::error::CliError;
 use crate::files;
 use serde::{Deserialize, Serialize};
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use witan_input::Document;
 use witan_rpc::Bookmark;
 use witan_types::GroupId;
@@ -41,14 +41,19 @@ struct Contents {
     positions: Vec<Bookmark>,
 }
 
-/// The positions after the printed changes, and their file.
+/// The positions after the printed changes, and their file. Clones share them, so that another thread can save them.
+#[derive(Clone)]
 pub(super) struct Positions {
     path: PathBuf,
     watch: Watch,
-    by_group: RefCell<BTreeMap<GroupId, Bookmark>>,
+    progress: Arc<Mutex<Progress>>,
+}
+
+struct Progress {
+    by_group: BTreeMap<GroupId, Bookmark>,
     /// Whether they cover every group. A resumed watch would skip the changes of a missing one.
-    is_complete: Cell<bool>,
-    saved: RefCell<Vec<Bookmark>>,
+    is_complete: bool,
+    saved: Vec<Bookmark>,
 }
 
 impl Positions {
@@ -74,25 +79,29 @@ impl Positions {
             saved = contents.positions;
         }
         files::require_replaceable(path)?;
-        let by_group = RefCell::new(saved.iter().map(|it| (it.group, *it)).collect());
-        let (is_complete, saved) = (Cell::new(false), RefCell::new(saved));
-        Ok(Positions { path: path.to_owned(), watch, by_group, is_complete, saved })
+        let by_group = saved.iter().map(|it| (it.group, *it)).collect();
+        let progress = Arc::new(Mutex::new(Progress { by_group, is_complete: false, saved }));
+        Ok(Positions { path: path.to_owned(), watch, progress })
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The positions in the file, if it has any.
     pub(super) fn saved(&self) -> Option<Vec<Bookmark>> {
-        Some(self.saved.borrow().clone()).filter(|saved| !saved.is_empty())
+        Some(self.progress().saved.clone()).filter(|saved| !saved.is_empty())
     }
 
     /// Notes the start of a feed, or the end of a retired shard.
     pub(super) fn begin(&self, bookmarks: Vec<Bookmark>) {
-        self.by_group.borrow_mut().extend(bookmarks.into_iter().map(|it| (it.group, it)));
+        self.progress().by_group.extend(bookmarks.into_iter().map(|it| (it.group, it)));
     }
 
     /// Notes that a feed has printed everything before its bookmarks. All first feeds have begun by then.
     pub(super) fn advance(&self, bookmarks: Vec<Bookmark>) {
         self.begin(bookmarks);
-        self.is_complete.set(true);
+        self.progress().is_complete = true;
     }
 
     /// Replaces the file if the positions have changed.
@@ -100,13 +109,14 @@ impl Positions {
     /// # Errors
     /// If it cannot be written.
     pub(super) fn save(&self) -> Result<(), CliError> {
-        let positions: Vec<Bookmark> = self.by_group.borrow().values().copied().collect();
-        if !self.is_complete.get() || positions == *self.saved.borrow() {
+        let mut progress = self.progress();
+        let positions: Vec<Bookmark> = progress.by_group.values().copied().collect();
+        if !progress.is_complete || positions == progress.saved {
             return Ok(());
         }
         let contents = Contents { watch: self.watch.clone(), positions };
         files::replace(&self.path, &(serde_json::to_string(&contents).map_err(CliError::failed)? + "\n"))?;
-        self.saved.replace(contents.positions);
+        progress.saved = contents.positions;
         Ok(())
     }
 

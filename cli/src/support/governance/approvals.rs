@@ -1,6 +1,6 @@
 //! Selection of the keys that approve a change, and submission of their approvals.
 
-use super::Plan;
+use super::{Options, Plan};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::support::clock::unix_ms;
@@ -34,12 +34,12 @@ pub(super) enum Approval {
 pub(crate) fn signers(
     nodes: &Nodes,
     view: &MembershipView,
-    from: Option<&str>,
+    options: &Options,
     context: &Context,
 ) -> Result<Vec<SecretKey>, CliError> {
     let may_approve = |key: &SecretKey| view.authority.accounts.contains(&Account(key.public()));
-    if let Some(from) = from {
-        let key = signing::find(from, context)?;
+    if let Some(from) = &options.from {
+        let key = signing::find(from, &options.password, context)?;
         return if may_approve(&key) {
             Ok(vec![key])
         } else {

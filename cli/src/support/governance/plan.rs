@@ -4,6 +4,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::lines;
 use crate::support::nodes::Node;
+use crate::support::text::plural;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use witan_ledger::configuration::Roster;
@@ -167,7 +168,7 @@ pub(crate) fn describe_action(action: &Action, validators: &[ValidatorEntry]) ->
         }
         Action::SetQuota { account, per_minute: 0 } => format!("remove the quota of {account}"),
         Action::SetQuota { account, per_minute } => {
-            format!("limit {account} to {per_minute} transactions per shard and minute")
+            format!("limit {account} to {} per shard and minute", plural(per_minute, "transaction"))
         }
         Action::AllowFollower { node, allowed } => {
             format!("{} follower {node}", if *allowed { "allow" } else { "revoke" })
@@ -187,7 +188,7 @@ pub(crate) fn describe_action(action: &Action, validators: &[ValidatorEntry]) ->
         }
         Action::SetRebalancer { max_slots: 0, .. } => "revoke the rebalancer".into(),
         Action::SetRebalancer { account, max_slots, interval_seconds } => {
-            format!("let {account} move up to {max_slots} slots every {interval_seconds} s")
+            format!("let {account} move up to {} every {interval_seconds} s", plural(max_slots, "slot"))
         }
     }
 }

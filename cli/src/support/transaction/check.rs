@@ -77,7 +77,7 @@ fn count(text: &str) -> Result<i128, String> {
 }
 
 /// Writes a check as [`parse`] reads it.
-pub(super) fn show(check: &Check, hex: bool) -> String {
+pub(crate) fn show(check: &Check, hex: bool) -> String {
     let condition = match check {
         Check::Absent { .. } => "absent".into(),
         Check::Exists { .. } => "exists".into(),
@@ -97,7 +97,7 @@ pub(super) fn is_unnamed_failure(result: &TransactionResult, checks: &[Check]) -
 }
 
 /// A line that names the failed one of a transaction's checks, or only its index if they are not known.
-pub(super) fn describe_failure(result: &TransactionResult, checks: &[Check], hex: bool) -> Option<String> {
+pub(crate) fn describe_failure(result: &TransactionResult, checks: &[Check], hex: bool) -> Option<String> {
     let is_only = checks.len() == 1 && result.reason.as_deref() == Some("CHECK_FAILED");
     let index = usize::from(result.failed_check.or(is_only.then_some(0))?);
     let check = checks.get(index).map_or_else(|| format!("checks[{index}]"), |check| show(check, hex));

@@ -1,7 +1,7 @@
 //! A transaction from its first op to its reported outcome: estimates, signature, and submission or dry run.
 
 use super::standing::Standing;
-use super::{FIRST_ACCOUNT, Options, Summary, check, dry_run, estimate, expiry, report};
+use super::{Options, Summary, check, dry_run, estimate, expiry, report};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::support::clock::unix_ms;
@@ -39,7 +39,7 @@ impl Draft {
     /// # Errors
     /// If the signer or the node is unavailable.
     pub(crate) async fn new(options: &Options, context: &Context) -> Result<Draft, CliError> {
-        let key = signing::find(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context)?;
+        let key = signing::find(options.signer(), &options.password, context)?;
         let contact = Contact::find(context)?;
         let genesis = contact.node().genesis().await.map_err(failed)?;
         let parameters = &genesis.genesis.parameters;

@@ -2,6 +2,7 @@
 
 use crate::error::CliError;
 use crate::support::remote::failed;
+use crate::support::text::plural;
 use serde::Serialize;
 use witan_rpc::{Client, ConfigurationView};
 use witan_types::{Change, ChangeKind};
@@ -49,7 +50,9 @@ impl Standing {
         let Standing { version, happened, approved_by, needed } = self;
         match approved_by.zip(*needed) {
             _ if *happened => format!("the change took effect: version {version}"),
-            Some((approved_by, needed)) => format!("{approved_by} of {needed} required approvals"),
+            Some((approved_by, needed)) => {
+                format!("{approved_by} of {}", plural(needed, "required approval"))
+            }
             None => {
                 format!(
                     "a different change became version {version}, or the operator has since approved a different change"

@@ -32,6 +32,7 @@ fn a_lock_covers_every_process_of_its_job_and_nothing_else() {
             a_daemon_dies_if_the_lock_is_lost_or_its_holder_is_killed_or_suspended,
             signals_are_forwarded_unless_they_are_ignored,
             a_job_reads_the_terminal_and_ctrl_c_reaches_all_its_groups,
+            an_ignored_sigchld_does_not_hide_the_exit_code,
             a_timeout_of_zero_takes_only_a_free_lock,
             a_cancelled_attempt_never_gets_its_ttl,
             a_holder_stays_inside_its_lease_by_its_own_clock,
@@ -99,6 +100,12 @@ async fn a_daemon_gets_its_grace_period_before_the_release(testnet: &Testnet) {
     let inherited = written(testnet, "daemon/inherited").await;
     assert!(is_running(&inherited), "the orphan of an inherited child is not part of the job");
     signal(inherited.parse().unwrap(), Signal::SIGKILL);
+}
+
+async fn an_ignored_sigchld_does_not_hide_the_exit_code(testnet: &Testnet) {
+    let said =
+        finish(job(testnet, &["--ignore-signal=CHLD"], "reaped", "1h", "exit 7").spawn().unwrap()).await;
+    assert_eq!(said.code, Some(7), "{said:?}");
 }
 
 async fn a_worker_finishes_its_cleanup_after_its_wrapper_has_ended(testnet: &Testnet) {

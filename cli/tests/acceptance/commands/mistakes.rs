@@ -1,6 +1,7 @@
 //! What users get wrong is told before anything is done, and what they name explicitly counts. None of these networks runs.
 
-use crate::harness::command::{Said, text, witan};
+use crate::harness::command::{Said, finish, text, witan};
+use crate::harness::network::runtime;
 use std::fs::{File, read_to_string};
 use std::net::TcpListener;
 use tempfile::TempDir;
@@ -35,6 +36,7 @@ fn a_network_that_can_not_be_made_leaves_the_old_one_as_it_was_and_no_trace_of_i
         (["-e", "raft"], 2, "add --permissioned"),
         (["-n", "0"], 2, "0 validators"),
         (["--block-time", "10h"], 2, "--block-time 15m"),
+        (["--set", "log.levl=debug"], 2, "log.levl"),
         (["--port-base", &port], 1, "in use by another program"),
     ] {
         let up = |name: &str| {
@@ -126,4 +128,58 @@ fn a_load_without_a_running_node_is_refused_with_the_next_step() {
         load.code == Some(1) && load.stderr.contains("start it with `witan testnet up --dir "),
         "{load:?}"
     );
+}
+
+#[test]
+fn a_user_who_names_a_node_is_not_told_to_create_one() {
+    let folder = tempfile::tempdir().unwrap();
+    for (words, advice) in [
+        (&["tx", "put", "a", "1"][..], "error: pass a key file with --from FILE"),
+        (&["snapshot", "create", "--out", "backup"], "on the node's machine, with --home DIR"),
+        (&["db", "stats"], "on the node's machine, with --home DIR"),
+    ] {
+        let refused = said(witan(words).args(["--rpc", NOBODY]).current_dir(folder.path()));
+        let is_misleading = ["witan init", "witan dev"].iter().any(|it| refused.stderr.contains(it));
+        assert!(refused.stderr.contains(advice) && !is_misleading, "{refused:?}");
+    }
+}
+
+#[test]
+fn a_subdirectory_finds_the_networks_above_but_never_replaces_them() {
+    let root = tempfile::tempdir().unwrap();
+    let (dir, below) = (root.path().join(".witan"), root.path().join("src/deep"));
+    let network = Network::create(&Spec { dir: dir.clone(), port_base: 0, ..Spec::default() }).unwrap();
+    std::fs::create_dir_all(&below).unwrap();
+    std::fs::create_dir(dir.join("damaged")).unwrap();
+    std::fs::write(dir.join("damaged/testnet.json"), "{").unwrap();
+    let from_below = |words: &[&str]| said(witan(words).env_remove("WITAN_DIR").current_dir(&below));
+    let listed = from_below(&["testnet", "list", "--json"]).json();
+    assert!(listed[0]["error"].as_str().unwrap().contains("testnet.json"), "{listed}");
+    assert_eq!(
+        (&listed[1]["name"], &listed[1]["nodes"], &listed[1]["running"]),
+        (&"local".into(), &4.into(), &0.into())
+    );
+    assert_eq!(from_below(&["testnet", "list", "--json", "--dir", ".witan"]).json(), serde_json::json!([]));
+    let by_variable =
+        said(witan(&["testnet", "list", "--json"]).env("WITAN_DIR", ".witan").current_dir(&below));
+    assert_eq!(by_variable.json(), serde_json::json!([]));
+
+    // The network above has four validators, so resuming it would be refused for another reason.
+    let up = from_below(&["testnet", "up", "-d", "-n", "0"]);
+    assert!(
+        up.stderr.contains("a second network") && up.stderr.contains("0 validators is out of range"),
+        "{up:?}"
+    );
+    assert!(network.genesis_path().exists());
+}
+
+#[test]
+fn a_followed_log_ends_when_its_reader_has_left() {
+    let (folder, network) = files("local");
+    std::fs::write(network.log_path("n0").unwrap(), "one\n").unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut follow = witan(&["testnet", "logs", "-f", "--dir", text(folder.path())]);
+    let ended = runtime().block_on(async { finish(follow.stdout(writer).spawn().unwrap()).await });
+    assert_eq!(ended.code, Some(0), "{ended:?}");
 }

@@ -32,10 +32,12 @@ impl Said {
 /// The binary with these arguments, free of what this shell tells it. It dies with the story.
 pub(crate) fn witan(arguments: &[&str]) -> Command {
     let mut command = Command::new(binary());
-    for name in ["WITAN_RPC", "WITAN_DIR", "WITAN_NAME", "WITAN_HOME"] {
+    for name in ["WITAN_RPC", "WITAN_NAME", "WITAN_HOME"] {
         command.env_remove(name);
     }
+    // The default would find a developer's own network in the repository.
     command
+        .env("WITAN_DIR", ".witan")
         .args(arguments)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

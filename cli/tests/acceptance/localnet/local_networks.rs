@@ -268,3 +268,45 @@ fn a_temporary_network_has_every_feature_and_ends_with_its_owner() {
         assert_eq!(temporary.path().read_dir().unwrap().count(), 0);
     });
 }
+
+#[test]
+fn a_lease_from_before_a_revert_has_no_power_after_it() {
+    runtime().block_on(async {
+        let mut network = TemporaryNetwork::start_with(binary().as_ref(), &[]).unwrap();
+        network.save("clean").await.unwrap();
+        let (first, url) =
+            (network.writer(0).await.unwrap(), network.network().node("n0").unwrap().rpc.clone());
+        let _old = first.lock(b"job", b"first test", Duration::from_secs(600)).await.unwrap();
+        network.revert("clean").await.unwrap();
+        let unreachable = witan_rpc::Client::new(&url).unwrap().status().await;
+        assert!(matches!(unreachable, Err(witan_rpc::ClientError::Transport { .. })), "{unreachable:?}");
+        let second = network.writer(1).await.unwrap();
+        let new = second.lock(b"job", b"second test", Duration::from_secs(600)).await.unwrap();
+        assert!(new.release().await.unwrap());
+    });
+}
+
+#[tokio::test]
+async fn settings_reach_every_node_including_later_ones() {
+    let slot = Slot::take();
+    let (mut testnet, _) =
+        Testnet::up(&slot, &["-n", "1", "--set", "rpc.max_batch=7", "--set", "sync.mode=auto"]).await;
+    let mut pid_after = async |setting: &str| {
+        testnet.run(&["testnet", "up", "-d", "--json", "--set", setting]).await.json();
+        testnet.network.refresh().unwrap();
+        testnet.network.pid("n0").unwrap()
+    };
+    let first = pid_after("rpc.max_batch=7").await;
+    assert_eq!(pid_after("rpc.max_batch=7").await, first, "nothing changed");
+    assert_ne!(pid_after("log.format=json").await, first, "it restarts to read the change");
+    testnet.run(&["testnet", "add", "--sync", "blocks", "--json"]).await.json();
+    for (node, mode) in [("n0", "auto"), ("n1", "blocks")] {
+        let config =
+            std::fs::read_to_string(testnet.network.folder().join(node).join("config.toml")).unwrap();
+        for line in ["max_batch = 7", "format = \"json\"", &format!("mode = \"{mode}\"")] {
+            assert!(config.contains(line), "{line} in {config}");
+        }
+    }
+    assert_eq!(testnet.run(&["testnet", "list", "--json"]).await.json()[0]["running"], 2);
+    testnet.run(&["testnet", "down", "--json"]).await.json();
+}

@@ -110,7 +110,7 @@ fn local_commands_manage_a_node_that_requires_a_token() {
         std::fs::write(testnet.path("shop.token"), added["secret"].as_str().unwrap()).unwrap();
         until("the status shows the node", async || {
             let said = testnet.run(&["testnet", "status"]).await;
-            satisfying(said, |said| said.stdout.contains("1 of 1 nodes ready"))
+            satisfying(said, |said| said.stdout.contains("1 of 1 node ready"))
         })
         .await;
         for words in [["testnet", "fault", "list"], ["testnet", "check", "--no-write"]] {

@@ -50,6 +50,8 @@ fn a_node_without_the_shard_reports_expiry_only_while_the_shard_has_the_evidence
             require(report["groups"][1]["oldestHeight"].as_u64() > Some(height), &report)
         })
         .await;
+        let shown = testnet.run(&["tx", "show", &old.id().to_string()]).await;
+        assert!((shown.stdout.clone() + &shown.stderr).contains("pruned"), "{shown:?}");
         let unsent = Transaction { expires_at_ms: witan_testnet::unix_ms(), ..old.transaction.clone() }
             .sign(&testnet.secret(0));
         write(testnet, "n0", &["b"], "filler").await;

@@ -87,9 +87,7 @@ impl Session<'_> {
             signed = earlier;
         }
         let chain = holder.client.genesis().await.map_err(failed)?.chain;
-        for key in
-            governance::signers(&self.nodes, &holder.view, self.args.options.from.as_deref(), self.context)?
-        {
+        for key in governance::signers(&self.nodes, &holder.view, &self.args.options, self.context)? {
             let signer = Account(key.public());
             let signature = signed.approval(chain, signer).sign(&key).signature;
             if signed.certificate.approvals.iter().all(|(account, _)| *account != signer) {

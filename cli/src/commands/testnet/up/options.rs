@@ -3,11 +3,11 @@
 use crate::commands::testnet::dev;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::support::arguments::{group_engine, group_nodes};
+use crate::support::arguments::{group_engine, group_nodes, setting};
+use crate::support::text::{self, plural};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use witan_node::config::Setting as _;
 use witan_testnet::faults::Line;
 use witan_testnet::local::{GroupEntry, Layout, Network, Spec};
 use witan_types::action::FORCE_PROTOCOL;
@@ -22,11 +22,15 @@ Example:
   witan testnet up -e primary-backup --permissioned
   witan testnet up -s 4 --group-engines 2=pbft
   witan testnet up -n 8 -s 2 --group-nodes 1=n0+n1+n2+n3,2=n4+n5+n6+n7
+  witan testnet up --set log.level=debug --set storage.keep_for=1d
   witan testnet up --link delay=40ms,jitter=5ms,loss=1%
   witan testnet up --name rehearsal --fork prod.snapshot --fork-genesis prod/genesis.json
 
 Node i uses three ports (P2P, RPC, metrics), starting at --port-base + 10 * i. An existing network keeps its ports;
 --port-base moves it only if they are taken, for example by the network that it was copied from.
+
+--set writes to each config.toml, and restarts the running nodes whose file changes. `witan config explain KEY`
+describes a setting. The parameters of the chain change with `witan tx approve --set` instead.
 
 A fork has the keys, balances and contracts of its source, and as many shards unless -s is given. Its chain ID,
 validators, parameters, permissions, history and versions are new. `witan tx force` changes any owner's keys and contracts.
@@ -63,10 +67,10 @@ pub(in crate::commands::testnet) struct Args {
     #[arg(long)]
     pub(super) signers: bool,
     /// Minimum time between blocks, such as 200ms; above 250ms the timeouts grow with it [default: 0]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = text::duration)]
     block_time: Option<Duration>,
     /// How far in the future a transaction may expire; nodes never prune newer blocks [default: 2m]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = text::duration)]
     max_tx_lifetime: Option<Duration>,
     /// Number of funded development accounts [default: 10]
     #[arg(long, value_name = "COUNT")]
@@ -80,6 +84,9 @@ pub(in crate::commands::testnet) struct Args {
     /// Degrade all links between nodes, such as delay=40ms,jitter=5ms,loss=1%
     #[arg(long, value_name = "NAME=VALUE,..")]
     pub(super) link: Option<Line>,
+    /// Change a setting of every node, also for restarts and added nodes; repeatable
+    #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
+    pub(super) set: Vec<(String, String)>,
     /// Return once every node has committed a block, and leave the nodes running
     #[arg(long, short)]
     pub(super) detach: bool,
@@ -108,14 +115,6 @@ fn protocol(text: &str) -> Result<u32, String> {
     let version = if text == "latest" { Some(NEWEST_PROTOCOL) } else { text.parse().ok() };
     let known = version.filter(|version| (FIRST_PROTOCOL..=NEWEST_PROTOCOL).contains(version));
     known.ok_or_else(|| format!("expected latest, or a version from {FIRST_PROTOCOL} to {NEWEST_PROTOCOL}"))
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    if text == "0" {
-        Ok(Duration::ZERO)
-    } else {
-        Duration::read_text(text).map_err(|expected| format!("expected {expected}"))
-    }
 }
 
 impl Args {
@@ -232,7 +231,7 @@ impl Args {
         let groups = if shards == 1 { String::new() } else { format!(" in {shards} groups") };
         let members = if wrong_members { self.members(layout) } else { String::new() };
         (wrong_size || wrong_engine || wrong_shards || wrong_members)
-            .then(|| format!("{validators} validators running {engine}{groups}{members}"))
+            .then(|| format!("{} running {engine}{groups}{members}", plural(validators, "validator")))
     }
 
     /// Describes the current members of the groups that `--group-nodes` names.

@@ -2,6 +2,7 @@
 
 use super::look::{GroupLook, Look, NodeLook};
 use crate::output::{Output, Shade, Table};
+use crate::support::text::plural;
 
 /// The steps of a sparkline, from nothing to the most.
 const BARS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -12,8 +13,11 @@ const MAX_SPARKS: usize = 60;
 pub(super) fn frame(look: &Look, (width, height): (usize, usize), output: Output) -> Vec<String> {
     let ready = look.nodes.iter().filter(|node| node.ready).count();
     let pace = look.pace.last().copied().unwrap_or(0.0);
-    let title =
-        format!("{}   {ready} of {} nodes ready   {pace:.0} tx/s   q quits", look.network, look.nodes.len());
+    let title = format!(
+        "{}   {ready} of {} ready   {pace:.0} tx/s   q quits",
+        look.network,
+        plural(look.nodes.len(), "node")
+    );
     let shade = if ready == look.nodes.len() { Shade::Green } else { Shade::Red };
     let mut lines = vec![
         (Some(shade), title),
