@@ -1,5 +1,5 @@
 # Writes a value and moves some balance, waits until both are visible everywhere, and reads them back.
-import hashlib, json, secrets, time, urllib.request
+import hashlib, json, urllib.request
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 network = json.load(open(".witan/local/testnet.json"))
@@ -17,8 +17,7 @@ def call(method, **params):
     return answer["result"]
 
 transaction = {
-    "chain": network["chain"], "signer": account["address"], "salt": str(secrets.randbits(64)),
-    "expiresAtMs": int(time.time() * 1000) + 60_000, "checks": [],
+    "signer": key.public_key().public_bytes_raw().hex(),
     "ops": [{"op": "put", "key": "greeting", "value": "hello"}, {"op": "transfer", "to": other["address"], "amount": "5"}],
 }
 # The node makes the bytes to sign. That their hash is the id shows that these are the bytes it means by it; a node that
@@ -28,7 +27,7 @@ message = bytes.fromhex(prepared["signingBytes"][2:])
 if prepared["txId"] != "0x" + hashlib.sha256(message).hexdigest():
     raise SystemExit("the node's id is not the hash of its bytes")
 
-transaction["signature"] = "0x" + key.sign(message).hex()
-status = call("tx_submit", tx=transaction, wait="applied", encoding="utf8")
+signed = {**prepared["transaction"], "signature": "0x" + key.sign(message).hex()}
+status = call("tx_submit", tx=signed, wait="applied")
 print(status["status"], "in block", status["height"], "of group", status["group"])
 print(call("state_get", key="greeting", encoding="utf8")["value"], call("state_account", account=other["address"])["balance"])

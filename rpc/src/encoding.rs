@@ -57,6 +57,15 @@ impl Encoding {
         }
     }
 
+    /// Describes the expected input for an error. A caller who sent plain text has usually overlooked `encoding`.
+    pub(crate) fn expected_bytes(self) -> &'static str {
+        match self {
+            Encoding::Hex => "0x hex (for plain text, set `encoding` to utf8)",
+            Encoding::Utf8 => "text",
+            Encoding::Base64 => "base64 (for plain text, set `encoding` to utf8)",
+        }
+    }
+
     /// The name users give.
     pub fn name(self) -> &'static str {
         match self {
@@ -84,7 +93,7 @@ pub fn write_hex(bytes: &[u8]) -> String {
 /// If there is no `0x`, an odd number of digits, or something that is no digit.
 pub fn read_hex(text: &str) -> Result<Vec<u8>, EncodingError> {
     if !text.starts_with("0x") {
-        return Err(EncodingError("hex without the 0x prefix".into()));
+        return Err(EncodingError("text without the 0x prefix".into()));
     }
     // Decoding takes the 0x itself.
     hex::decode(text).map_err(|error| EncodingError(format!("invalid hex: {error}")))

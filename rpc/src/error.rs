@@ -507,7 +507,8 @@ impl RpcError {
             RpcError::TooManySubscriptions { .. } => "unsubscribe from one, or open another connection",
             RpcError::WebSocketOnly { .. } => "connect over WebSocket (ws://.../ws) and call it there",
             RpcError::Unauthorized => {
-                "send the header Authorization: Bearer <token> with the node's rpc.auth token or a named token"
+                "the token is missing, revoked or unknown to this node; Authorization: Bearer <token> must carry its \
+                 rpc.auth token or one that `witan token list` names there"
             }
             RpcError::Forbidden { .. } => {
                 "`witan token list` on the node shows each token's scopes and prefixes"

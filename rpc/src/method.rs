@@ -70,12 +70,23 @@ pub struct ParameterDescription {
     pub schema: Value,
 }
 
+/// The schema of a parameter: that of its kind, unless the table names a function for it after `as`.
+macro_rules! parameter_schema {
+    ($generator:ident, $kind:ty) => {
+        <$kind as $crate::parameter::Parameter>::schema($generator)
+    };
+    ($generator:ident, $kind:ty, $schema:path) => {
+        $schema($generator)
+    };
+}
+pub(crate) use parameter_schema;
+
 /// Makes the type of a method's parameters, and the method of it.
 macro_rules! request {
     (
         $(#[doc = $summary:literal])+
         $name:literal $request:ident {
-            $( $(#[doc = $about:literal])+ $field:ident $wire:literal: $kind:ty, )*
+            $( $(#[doc = $about:literal])+ $field:ident $wire:literal: $kind:ty $(as $schema:path)?, )*
         } -> $answer:ty, $answer_about:literal, $example:tt, $cost:expr
     ) => {
         $(#[doc = $summary])+
@@ -110,7 +121,7 @@ macro_rules! request {
                         name: $wire,
                         about: concat!($($about),+).trim().to_owned(),
                         required: <$kind as $crate::parameter::Parameter>::REQUIRED,
-                        schema: <$kind as $crate::parameter::Parameter>::schema(generator),
+                        schema: $crate::method::parameter_schema!(generator, $kind $(, $schema)?),
                     },)*],
                     answer: $answer_about,
                     answer_schema: generator.subschema_for::<$answer>().to_value(),

@@ -5,6 +5,7 @@ use crate::encoding::Encoding;
 use crate::example;
 use crate::method::{Method, MethodDescription, request};
 use crate::parameter::{At, IdText, Order, TransactionDetail, TxInput, Wait};
+use crate::transaction_json::schema::whole_or_draft;
 use crate::view;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
@@ -47,13 +48,13 @@ macro_rules! methods {
     ($(
         $(#[doc = $summary:literal])+
         $name:literal $request:ident {
-            $( $(#[doc = $about:literal])+ $field:ident $wire:literal: $kind:ty, )*
+            $( $(#[doc = $about:literal])+ $field:ident $wire:literal: $kind:ty $(as $schema:path)?, )*
         } -> $answer:ty, $answer_about:literal, $example:tt $(, costs $cost:literal)?;
     )*) => {
         $(
             request! {
                 $(#[doc = $summary])+
-                $name $request { $( $(#[doc = $about])+ $field $wire: $kind, )* }
+                $name $request { $( $(#[doc = $about])+ $field $wire: $kind $(as $schema)?, )* }
                 -> $answer, $answer_about, $example, cost!($($cost)?)
             }
         )*
@@ -259,13 +260,15 @@ methods! {
     } -> view::CheckedPositions, "positions.",
         {"positions": [{"group": 1, "height": 1}]}, costs 2;
 
-    /// Returns the exact bytes to sign for an unsigned transaction, and its id.
+    /// Completes an unsigned transaction, and returns the exact bytes to sign. A caller that signs them trusts this node
+    /// to have encoded the transaction that it was given.
     "tx_prepare" PrepareTransaction {
-        /// chain, signer, salt, expiresAtMs, checks and ops.
-        unsigned "unsigned": Map<String, Value>,
+        /// signer and ops. The other fields default to this chain, a random salt, no checks, and an expiry after the
+        /// client libraries' lifetime: one minute with the default parameters.
+        unsigned "unsigned": Map<String, Value> as whole_or_draft,
         /// The encoding of the transaction's keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::PreparedView, "signingBytes and txId.",
+    } -> view::PreparedView, "signingBytes, txId, and the completed transaction as JSON (transaction) and as bytes (encoded).",
         {"unsigned": example::unsigned(), "encoding": "utf8"};
 
     /// Submits a signed transaction and waits until it reaches the requested stage. Resubmitting the same bytes returns

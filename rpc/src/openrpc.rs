@@ -33,7 +33,8 @@ pub fn admin_document() -> Value {
 }
 
 fn generator() -> SchemaGenerator {
-    let settings = SchemaSettings::draft2020_12().for_serialize();
+    // OpenRPC uses draft 7, which ignores the siblings of a `$ref`.
+    let settings = SchemaSettings::draft07().for_serialize();
     settings.with(|settings| settings.definitions_path = SCHEMAS.into()).into_generator()
 }
 
@@ -75,7 +76,7 @@ fn method(method: &MethodDescription) -> Value {
         "paramStructure": "either",
         "params": parameters,
         "result": {"name": "result", "description": method.answer, "schema": method.answer_schema},
-        "errors": ERRORS.map(reference),
+        "errors": ERRORS.into_iter().filter(|name| !SHARING_A_CODE.contains(name)).map(reference).collect::<Value>(),
         "examples": [example(method)],
         "x-cost": method.cost,
     })
@@ -181,6 +182,9 @@ const ERRORS: [&str; 16] = [
     "Forbidden",
     "Internal",
 ];
+
+/// The errors with the code of another one. Only `components` has them, because OpenRPC requires the codes of a method to be unique.
+const SHARING_A_CODE: [&str; 2] = ["NotHosted", "Forbidden"];
 
 /// One example of each.
 fn errors() -> Value {

@@ -66,7 +66,9 @@ impl Walk<'_> {
         }
         self.schema(&format!("{name} result"), &method["result"]["schema"], Side::Response);
         for error in items(&method["errors"]) {
-            self.facts.add(name, format!("error {}", error["$ref"]));
+            // A method lists each code once. The errors that share one are compared under `components`.
+            let error = self.document.pointer(error["$ref"].as_str().unwrap().trim_start_matches('#'));
+            self.facts.add(name, format!("error {}", error.unwrap()["code"]));
         }
         if let Some(subscription) = method.get("x-subscription") {
             for key in ["unsubscribe", "notification", "transport"] {

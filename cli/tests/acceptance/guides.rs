@@ -35,6 +35,7 @@ guides! {
     the_clients_guide_runs_as_shown: "docs/clients.md",
     the_configuration_guide_runs_as_shown: "docs/configuration.md",
     the_contracts_guide_runs_as_shown: "docs/contracts.md",
+    the_curl_guide_runs_as_shown: "docs/curl.md",
     the_faults_guide_runs_as_shown: "docs/faults.md",
     the_subscriptions_guide_runs_as_shown: "docs/following.md",
     the_importing_guide_runs_as_shown: "docs/importing.md",

@@ -263,9 +263,9 @@ export type BatchItem = {
 export type BlockId = string;
 
 /** An event of `chain_subscribeBlocks`. */
-export type BlockNews = FollowedBlock & {
+export type BlockNews = {
   type: "block";
-};
+} & FollowedBlock;
 
 /** Blocks of one group: the result of `chain_listBlocks`. */
 export type BlockPage = {
@@ -294,8 +294,8 @@ export type BlockTransaction = {
   salt: Decimal;
   /** The signer's ed25519 signature of the signing bytes. */
   signature: Hex;
-  /** The signing account. */
-  signer: Account;
+  /** An account: an ed25519 public key in bech32m. */
+  signer: string;
   /** Its id. */
   txId: TxId;
 };
@@ -425,17 +425,17 @@ export type ConfigurationView = {
 /**
  * An event of `consensus_subscribe`: the kind of change since the previous sample, with the current consensus status.
  */
-export type ConsensusNews = ConsensusStatusView & {
+export type ConsensusNews = {
   type: "view";
-} | ConsensusStatusView & {
+} & ConsensusStatusView | {
   type: "leader";
-} | ConsensusStatusView & {
+} & ConsensusStatusView | {
   type: "decided";
-} | ConsensusStatusView & {
+} & ConsensusStatusView | {
   type: "sealed";
-} | ConsensusStatusView & {
+} & ConsensusStatusView | {
   type: "timeout";
-};
+} & ConsensusStatusView;
 
 /** A group's consensus status, as seen by this node: the result of `consensus_status`. */
 export type ConsensusStatusView = {
@@ -652,9 +652,9 @@ export type EstimateView = {
 };
 
 /** An event of `contract_subscribeEvents`. */
-export type EventNews = ContractEvent & {
+export type EventNews = {
   type: "event";
-};
+} & ContractEvent;
 
 /** The equivocations that this node has detected: the result of `consensus_evidence`. */
 export type EvidencePage = {
@@ -1615,8 +1615,15 @@ export type Position = {
 
 /** The bytes to sign: the result of `tx_prepare`. */
 export type PreparedView = {
+  /** The same transaction as bytes. Append the signature to submit it. Nodes up to release 0.1.2 omit it. */
+  encoded: Hex;
   /** The exact bytes to sign with ed25519. */
   signingBytes: Hex;
+  /**
+   * The completed transaction, with its `encoding` and the signer's address. Add `signature` to submit it. Nodes up to
+   * release 0.1.2 omit it.
+   */
+  transaction: UnsignedTransaction;
   /** The id: the SHA-256 of those bytes. */
   txId: TxId;
 };
@@ -1878,8 +1885,8 @@ export type SignedTransactionJson = {
   salt: Decimal;
   /** The signer's ed25519 signature of the signing bytes. */
   signature: Hex;
-  /** The signing account. */
-  signer: Account;
+  /** The signing account: witan1..., or its public key as 64 hex digits, with or without 0x. */
+  signer: string;
 };
 
 /** Why a member gets no signatures from its remote signer. */
@@ -2015,9 +2022,9 @@ export type StateChange = {
 };
 
 /** An event of `state_subscribe`. */
-export type StateNews = StateChange & {
+export type StateNews = {
   type: "change";
-};
+} & StateChange;
 
 /** A stage of state sync. */
 export type StateSyncPhase = "blocked" | "waiting" | "preparing" | "downloading" | "installing";
@@ -2123,12 +2130,33 @@ export type TransactionCheck = {
   check: "threePhase";
 };
 
-/** An event of `tx_subscribe`. */
-export type TransactionNews = TxStatusView & {
-  type: "status";
-} | AccountTransaction & {
-  type: "tx";
+/** A transaction without its signature, which may also omit chain, salt and expiresAtMs. */
+export type TransactionDraft = {
+  /** The chain id. */
+  chain?: ChainId;
+  /** Preconditions. If one fails, the transaction has no effect. */
+  checks?: TransactionCheck[];
+  /**
+   * The encoding of its keys and values, overriding the request's. A node uses hex for all of them if any can't be
+   * represented in the requested encoding.
+   */
+  encoding?: Encoding | null;
+  /** The expiry, compared with block time. */
+  expiresAtMs?: number;
+  /** The operations, in order. */
+  ops?: TransactionOp[];
+  /** Any number below 2^64, to distinguish otherwise identical transactions. */
+  salt?: Decimal;
+  /** The signing account: witan1..., or its public key as 64 hex digits, with or without 0x. */
+  signer: string;
 };
+
+/** An event of `tx_subscribe`. */
+export type TransactionNews = {
+  type: "status";
+} & TxStatusView | {
+  type: "tx";
+} & AccountTransaction;
 
 /** An operation of a transaction. */
 export type TransactionOp = {
@@ -2316,8 +2344,8 @@ export type UnsignedTransaction = {
   ops?: TransactionOp[];
   /** Any number below 2^64, to distinguish otherwise identical transactions. */
   salt: Decimal;
-  /** The signing account. */
-  signer: Account;
+  /** The signing account: witan1..., or its public key as 64 hex digits, with or without 0x. */
+  signer: string;
 };
 
 /** One validator. */
@@ -2598,11 +2626,17 @@ export interface Methods {
     };
     result: CheckedPositions;
   };
-  /** Returns the exact bytes to sign for an unsigned transaction, and its id. */
+  /**
+   * Completes an unsigned transaction, and returns the exact bytes to sign. A caller that signs them trusts this node
+   * to have encoded the transaction that it was given.
+   */
   tx_prepare: {
     params: {
-      /** chain, signer, salt, expiresAtMs, checks and ops. */
-      unsigned: UnsignedTransaction;
+      /**
+       * signer and ops. The other fields default to this chain, a random salt, no checks, and an expiry after the
+       * client libraries' lifetime: one minute with the default parameters.
+       */
+      unsigned: UnsignedTransaction | TransactionDraft;
       /** The encoding of the transaction's keys and values. Default: hex. */
       encoding?: Encoding;
     };

@@ -36,7 +36,7 @@ export function unlock(given) {
   locked.set(false);
 }
 
-/** Whether news can come by WebSocket: a browser can't send a token there. */
+/** Whether news can come by WebSocket: with a token, the page polls. */
 export const canSubscribe = () => token === undefined;
 
 const judged = (error) => {

@@ -1,12 +1,13 @@
 use super::*;
 use crate::method::{Arguments, Method};
 use serde_json::Map;
+use std::collections::BTreeSet;
 
-/// Every `$ref` in a document.
-fn references(value: &Value, found: &mut Vec<String>) {
+/// Every object with a `$ref` in a document.
+fn references<'a>(value: &'a Value, found: &mut Vec<&'a Map<String, Value>>) {
     match value {
         Value::Object(fields) => {
-            found.extend(fields.get("$ref").and_then(Value::as_str).map(str::to_owned));
+            found.extend(fields.contains_key("$ref").then_some(fields));
             fields.values().for_each(|value| references(value, found));
         }
         Value::Array(items) => items.iter().for_each(|item| references(item, found)),
@@ -21,9 +22,47 @@ fn every_reference_leads_to_something() {
     references(&document, &mut found);
     assert!(found.len() > 100, "the document is full of references: {}", found.len());
     for reference in found {
-        let path = reference.strip_prefix('#').unwrap();
-        assert!(document.pointer(path).is_some(), "{reference} leads nowhere");
+        assert!(resolve(&document, &reference["$ref"]).is_some(), "{reference:?} leads nowhere");
     }
+}
+
+fn resolve<'a>(document: &'a Value, reference: &Value) -> Option<&'a Value> {
+    document.pointer(reference.as_str()?.strip_prefix('#')?)
+}
+
+#[test]
+fn no_reference_has_siblings() {
+    for document in [document(), admin_document()] {
+        let mut found = Vec::new();
+        references(&document, &mut found);
+        assert!(!found.is_empty());
+        found.iter().for_each(|reference| assert_eq!(reference.len(), 1, "{reference:?}"));
+    }
+}
+
+#[test]
+fn a_method_lists_each_of_its_error_codes_once() {
+    for document in [document(), admin_document()] {
+        let code = |error: &Value| resolve(&document, &error["$ref"]).unwrap()["code"].as_i64().unwrap();
+        let mut listed = BTreeSet::new();
+        for method in document["methods"].as_array().unwrap() {
+            let errors = method["errors"].as_array().unwrap();
+            let codes: BTreeSet<i64> = errors.iter().map(code).collect();
+            assert_eq!(codes.len(), errors.len(), "{}", method["name"]);
+            listed.extend(codes);
+        }
+        for name in ERRORS {
+            assert!(listed.contains(&code(&reference(name))), "no method has the code of {name}");
+        }
+    }
+}
+
+#[test]
+fn only_a_draft_may_omit_the_fields_that_have_defaults() {
+    let document = document();
+    let required = |name: &str| document["components"]["schemas"][name]["required"].clone();
+    assert_eq!(required("TransactionDraft"), json!(["signer"]));
+    assert_eq!(required("UnsignedTransaction"), json!(["chain", "signer", "salt", "expiresAtMs"]));
 }
 
 /// Whether a method reads its own example.

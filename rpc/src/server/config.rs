@@ -11,9 +11,9 @@ pub struct RpcConfig {
     /// Where to listen; port 0 takes a free one.
     pub listen: SocketAddr,
     /// Names in a `Host` header that are served, beside loopback names and bare addresses; `*` for any. Web pages of these hosts may
-    /// call and read the answers, and no other pages may read any.
+    /// call and read the answers, and no other pages may read any, except local ones on a devnet.
     pub hosts: Vec<String>,
-    /// Whether genesis says devnet: loopback is then not rate-limited.
+    /// Whether genesis says devnet: loopback is then not rate-limited, and pages on localhost may read answers.
     pub devnet: bool,
     /// The most bytes of a request's body.
     pub max_body_bytes: u32,

@@ -10,6 +10,7 @@ pub(super) mod one_shot;
 pub(super) mod outflow;
 pub(super) mod probes;
 mod room;
+mod subprotocols;
 pub(super) mod tls;
 pub(super) mod trace_context;
 mod websocket;

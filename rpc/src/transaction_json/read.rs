@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 use witan_types::force::{ForcedValue, MAX_FORCED_ITEMS};
 use witan_types::transaction::{MAX_CHECKS, MAX_OPS};
-use witan_types::{Account, Check, Key, Op, Signature, SignedTransaction, Transaction, TxId};
+use witan_types::{Account, Check, Key, Op, PublicKey, Signature, SignedTransaction, Transaction, TxId};
 
 pub(super) type Result<T> = std::result::Result<T, TransactionJsonError>;
 
@@ -63,7 +63,7 @@ pub fn unsigned_from_json(json: &Map<String, Value>, path: &str, encoding: Encod
 fn read_transaction(object: &Object<'_>) -> Result<Transaction> {
     Ok(Transaction {
         chain: object.parsed("chain", "the chain id, 0x and 64 hex digits")?,
-        signer: object.parsed("signer", "an account, witan1...")?,
+        signer: object.signer()?,
         salt: object.number("salt", SALT)?,
         expires_at_ms: object.milliseconds("expiresAtMs")?,
         checks: object.list("checks", MAX_CHECKS, read_check)?,
@@ -183,9 +183,8 @@ fn read_forced(object: &Object<'_>) -> Result<ForcedValue> {
         object.only(&["op", "key", "items"])?;
         let read = |item: &Value| item.as_str().and_then(|text| object.encoding.read(text).ok());
         let items: Option<_> = object.array("items", MAX_FORCED_ITEMS)?.iter().map(read).collect();
-        return items
-            .map(ForcedValue::List)
-            .ok_or_else(|| object.wrong("items", "strings in the transaction's encoding"));
+        let wrong = || object.wrong("items", &format!("each item as {}", object.encoding.expected_bytes()));
+        return items.map(ForcedValue::List).ok_or_else(wrong);
     }
     object.only(&["op", "key", "value", "ttlMs"])?;
     let bytes = object.bytes("value")?;
@@ -263,12 +262,20 @@ impl<'a> Object<'a> {
     }
 
     fn bytes(&self, field: &str) -> Result<Vec<u8>> {
-        let expected = match self.encoding {
-            Encoding::Hex => "0x hex (or set `encoding`)",
-            Encoding::Utf8 => "text",
-            Encoding::Base64 => "base64",
-        };
+        let expected = self.encoding.expected_bytes();
         self.encoding.read(self.text(field, expected)?).map_err(|_| self.wrong(field, expected))
+    }
+
+    /// Only the signer may be a public key in hex, because the signature exposes a wrong one. Elsewhere, a typo or a
+    /// transaction id would pass for an account.
+    fn signer(&self) -> Result<Account> {
+        let expected = "an account, witan1..., or the 64 hex digits of an ed25519 public key";
+        let (text, mut key) = (self.text("signer", expected)?, [0; 32]);
+        // The decoder strips an optional 0x.
+        match hex::decode_to_slice(text, &mut key) {
+            Ok(()) => Ok(Account(PublicKey(key))),
+            Err(_) => self.parsed("signer", expected),
+        }
     }
 
     fn code(&self) -> Result<Vec<u8>> {

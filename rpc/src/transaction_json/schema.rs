@@ -3,8 +3,9 @@
 
 use crate::encoding::{Blob, Encoding};
 use crate::view::ChangeView;
-use schemars::{JsonSchema, Schema};
-use serde_json::Value;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde_json::{Value, json};
+use std::borrow::Cow;
 use witan_types::schema::{Decimal, Hex, SignedDecimal};
 use witan_types::{Account, ChainId, TxId};
 
@@ -14,7 +15,8 @@ use witan_types::{Account, ChainId, TxId};
 pub struct UnsignedTransaction {
     /// The chain id.
     pub chain: ChainId,
-    /// The signing account.
+    /// The signing account: witan1..., or its public key as 64 hex digits, with or without 0x.
+    #[schemars(with = "String")]
     pub signer: Account,
     /// Any number below 2^64, to distinguish otherwise identical transactions.
     pub salt: Decimal,
@@ -32,6 +34,30 @@ pub struct UnsignedTransaction {
     pub encoding: Option<Encoding>,
 }
 
+/// The input of `tx_prepare`. A whole transaction is also a draft, but generated clients have released its type's name there.
+pub(crate) fn whole_or_draft(generator: &mut SchemaGenerator) -> Value {
+    let whole = generator.subschema_for::<UnsignedTransaction>();
+    json!({"anyOf": [whole, generator.subschema_for::<TransactionDraft>()]})
+}
+
+/// An [`UnsignedTransaction`] whose fields with a default are optional.
+struct TransactionDraft;
+
+impl JsonSchema for TransactionDraft {
+    fn schema_name() -> Cow<'static, str> {
+        "TransactionDraft".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = UnsignedTransaction::json_schema(generator);
+        let description =
+            "A transaction without its signature, which may also omit chain, salt and expiresAtMs.";
+        schema.insert("description".into(), description.into());
+        schema.insert("required".into(), json!(["signer"]));
+        schema
+    }
+}
+
 /// A transaction with its signature.
 #[derive(Debug, JsonSchema)]
 pub struct SignedTransactionJson {
@@ -45,12 +71,20 @@ pub struct SignedTransactionJson {
 /// A transaction of a block, with its id.
 #[derive(Debug, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(transform = signer_as_address)]
 pub struct BlockTransaction {
     /// The transaction.
     #[serde(flatten)]
     pub signed: SignedTransactionJson,
     /// Its id.
     pub tx_id: TxId,
+}
+
+/// Narrows `signer` to the one form that a node writes.
+fn signer_as_address(schema: &mut Schema) {
+    if let Some(signer) = schema.pointer_mut("/properties/signer") {
+        *signer = Account::json_schema(&mut SchemaGenerator::default()).to_value();
+    }
 }
 
 /// A precondition of a transaction.

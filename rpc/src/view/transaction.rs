@@ -2,9 +2,11 @@
 
 use super::state::{ValueFields, value_fields, write_item};
 use super::{CallView, Encoded, FailedCall, ProofView, ValueView};
+use crate::any_json::AnyJson;
 use crate::encoding::{Blob, Encoding};
 use crate::error::ErrorView;
 use crate::text;
+use crate::transaction_json::schema::UnsignedTransaction;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::schema::{Decimal, Hex};
@@ -275,6 +277,15 @@ pub struct PreparedView {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
+    /// The completed transaction, with its `encoding` and the signer's address. Add `signature` to submit it. Nodes up to
+    /// release 0.1.2 omit it.
+    #[serde(default)]
+    #[schemars(!default, with = "UnsignedTransaction")]
+    pub transaction: AnyJson,
+    /// The same transaction as bytes. Append the signature to submit it. Nodes up to release 0.1.2 omit it.
+    #[serde(default, with = "text::hex_bytes")]
+    #[schemars(!default, with = "Hex")]
+    pub encoded: Vec<u8>,
 }
 
 /// The result of `tx_submitBatch`.

@@ -57,6 +57,9 @@ pub(crate) fn kind(schema: &Value) -> String {
         let name = path.rsplit('/').next().unwrap_or_default();
         return format!("[{name}](#{})", name.to_lowercase());
     }
+    if let Some([only]) = schema["allOf"].as_array().map(Vec::as_slice) {
+        return kind(only);
+    }
     if let Some(constant) = schema.get("const") {
         return format!("`{}`", constant.as_str().map_or_else(|| constant.to_string(), str::to_owned));
     }

@@ -111,3 +111,33 @@ async fn a_transaction_as_a_block_shows_it_can_be_submitted_again() {
         assert_eq!(error["data"]["parameter"], "tx.txId", "an id that is shown beside it has to be its own");
     }
 }
+
+#[tokio::test]
+async fn the_error_for_plain_text_names_the_encoding_to_set() {
+    let network = devnet().await;
+    let account = put("k", b"v", 1).transaction.signer.to_string();
+    let draft = |op: Value| json!({"unsigned": {"signer": account, "ops": [op]}});
+    let mut socket = Socket::connect(network.server.local_addr()).await;
+    for (method, mut params) in [
+        ("state_get", json!({"key": "a b"})),
+        ("state_getMany", json!({"keys": ["a b"]})),
+        ("state_getSlot", json!({"key": "a b"})),
+        ("state_history", json!({"key": "a b"})),
+        ("state_scan", json!({"prefix": "a b"})),
+        ("state_scan", json!({"start": "a b"})),
+        ("state_subscribe", json!({"prefix": "a b"})),
+        ("shard_forKey", json!({"key": "a b"})),
+        ("contract_query", json!({"contract": account, "method": "count", "input": "a b"})),
+        ("tx_prepare", draft(json!({"op": "get", "key": "a b"}))),
+        // This key is valid in both encodings.
+        ("tx_prepare", draft(json!({"op": "put", "key": "0x61", "value": "a b"}))),
+        ("tx_prepare", draft(json!({"op": "force", "key": "0x61", "items": ["a b"]}))),
+    ] {
+        for encoding in [Value::Null, json!("base64")] {
+            params["encoding"] = encoding;
+            socket.send(1, method, params.clone()).await;
+            let message = socket.next().await.unwrap()["error"]["message"].to_string();
+            assert!(message.contains("set `encoding` to utf8"), "{method} {params}: {message}");
+        }
+    }
+}

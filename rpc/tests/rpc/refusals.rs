@@ -22,7 +22,12 @@ async fn a_wrong_parameter_is_named_with_what_was_expected() {
     let cases = [
         ("state_get", json!({}), "key", "text, got nothing"),
         ("state_get", json!({"key": 7}), "key", "text, got 7"),
-        ("state_get", json!({"key": "zz"}), "key", "a key in hex, got hex without the 0x prefix"),
+        (
+            "state_get",
+            json!({"key": "zz"}),
+            "key",
+            "0x hex (for plain text, set `encoding` to utf8), got text without the 0x prefix",
+        ),
         ("state_get", json!({"key": "0x"}), "key", "a key of 1 to 256 bytes, got none"),
         (
             "state_get",

@@ -62,9 +62,9 @@ async fn pages_of_a_site_that_the_node_names_may_call_it_and_read_the_answers() 
 
 #[tokio::test]
 async fn no_page_of_another_origin_may_read_answers_unless_its_site_is_named() {
-    let network = devnet().await;
+    let network = serve(FakeNode::default(), RpcConfig::default()).await;
     let address = network.server.local_addr();
-    for origin in ["https://app.example", "http://localhost:5173", "null"] {
+    for origin in ["https://app.example", "http://localhost:5173", "http://app.localhost", "null"] {
         let asked = ask(address, origin).await;
         assert_eq!((asked.status, reader(&asked)), (403, None), "{origin}");
         let why = asked.json()["error"].as_str().unwrap().to_owned();
@@ -73,6 +73,23 @@ async fn no_page_of_another_origin_may_read_answers_unless_its_site_is_named() {
     }
     let plain = send(address, "OPTIONS", "/", "", b"").await;
     assert_eq!((plain.status, reader(&plain)), (405, None), "no page asks");
+}
+
+#[tokio::test]
+async fn on_a_devnet_local_pages_may_read_answers_and_no_others() {
+    let network = devnet().await;
+    let address = network.server.local_addr();
+    for site in ["localhost:5173", "localhost", "127.0.0.1:3000", "[::1]:8080", "App.LocalHost.:1"] {
+        let origin = format!("http://{site}");
+        let (asked, called) = (ask(address, &origin).await, call(address, &origin).await);
+        assert_eq!((asked.status, reader(&asked)), (204, Some(origin.as_str())));
+        assert_eq!((called.status, reader(&called)), (200, Some(origin.as_str())));
+    }
+    for origin in [SITE, "http://localhost.example", "http://notlocalhost", "http://192.0.2.1", "null"] {
+        for reply in [ask(address, origin).await, call(address, origin).await] {
+            assert_eq!((reply.status, reader(&reply)), (403, None), "{origin}");
+        }
+    }
 }
 
 #[tokio::test]

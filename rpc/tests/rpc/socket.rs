@@ -23,6 +23,13 @@ impl Socket {
 
     /// Connects with more headers, each of which ends in CRLF.
     pub async fn connect_with(address: SocketAddr, headers: &str) -> Socket {
+        let (socket, head) = Socket::handshake(address, headers).await;
+        assert!(head.starts_with("HTTP/1.1 101 "), "{head}");
+        socket
+    }
+
+    /// Requests the upgrade, and returns the response's status line and headers, whatever they say.
+    pub async fn handshake(address: SocketAddr, headers: &str) -> (Socket, String) {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(16 * 1024).unwrap();
         let mut socket = socket.connect(address).await.unwrap();
@@ -35,8 +42,7 @@ impl Socket {
         while !answer.ends_with(b"\r\n\r\n") {
             answer.push(socket.read_u8().await.unwrap());
         }
-        assert!(answer.starts_with(b"HTTP/1.1 101 "), "{}", String::from_utf8_lossy(&answer));
-        Socket(socket)
+        (Socket(socket), String::from_utf8(answer).unwrap())
     }
 
     /// Sends a request, masked by zeros.

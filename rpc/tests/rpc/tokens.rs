@@ -1,7 +1,9 @@
 //! Tokens with scopes and prefixes, against every method and subscription of the tables.
 
 use crate::socket::Socket;
-use crate::support::{FakeNode, Network, TIP, get, post, put, secret};
+use crate::support::{FakeNode, Network, TIP, devnet, get, post, put, secret, send};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,8 @@ use witan_rpc::*;
 use witan_types::{Account, TxId, Wire as _};
 
 const PRIMARY: &str = "the-token-that-grants-all";
-const NAMED: &str = "the-token-of-an-application";
+/// Its base64url differs from its standard base64, in alphabet and padding.
+const NAMED: &str = "the-token-of-an-application???~~~,";
 const BOTH: &[Scope] = &[Scope::Read, Scope::Submit];
 
 /// The methods whose examples any token may call. Check what a result can reveal before adding one.
@@ -182,4 +185,72 @@ async fn the_first_token_closes_everything_but_probes_and_static_files() {
     for path in ["/livez", "/readyz", "/openrpc.json", "/ui/"] {
         assert_eq!(get(address, path).await.status, 200, "{path}");
     }
+}
+
+/// The header with which a browser passes a token.
+fn offer(token: &str) -> String {
+    format!("Sec-WebSocket-Protocol: witan, witan.bearer.{}\r\n", URL_SAFE_NO_PAD.encode(token))
+}
+
+fn selected(head: &str) -> Vec<&str> {
+    head.lines().filter_map(|line| line.strip_prefix("sec-websocket-protocol: ")).collect()
+}
+
+#[tokio::test]
+async fn a_token_in_a_subprotocol_has_its_grant_until_it_is_revoked() {
+    let (network, tokens) = serve(BOTH, &["name"]).await;
+    // A proxy's basic authentication may occupy the header.
+    let headers = format!("Authorization: Basic YTpi\r\n{}", offer(NAMED));
+    let (mut socket, head) = Socket::handshake(network.server.local_addr(), &headers).await;
+    assert_eq!(selected(&head), ["witan"], "{head}");
+    socket.send(1, "state_get", json!({"key": "name", "encoding": "utf8"})).await;
+    assert_eq!(socket.result(1).await["value"], "witan");
+    socket.send(2, "state_get", json!({"key": "list", "encoding": "utf8"})).await;
+    assert!(is_forbidden(&socket.next().await.unwrap()));
+    tokens.set_named([]);
+    assert_eq!(socket.close_code().await, 1008);
+}
+
+#[tokio::test]
+async fn a_subprotocol_admits_only_an_upgrade_with_a_valid_token() {
+    let (network, _) = serve(BOTH, &[]).await;
+    let (address, unknown) = (network.server.local_addr(), "a-token-of-another-node");
+    for headers in [
+        offer(unknown),
+        offer(unknown) + &offer(PRIMARY),
+        format!("Authorization: Bearer {unknown}\r\n{}", offer(PRIMARY)),
+        "Sec-WebSocket-Protocol: witan\r\n".to_owned(),
+        "Sec-WebSocket-Protocol: witan, witan.bearer.!\r\n".to_owned(),
+    ] {
+        let (_, head) = Socket::handshake(address, &headers).await;
+        assert!(head.starts_with("HTTP/1.1 401 ") && selected(&head).is_empty(), "{headers}{head}");
+    }
+    let json = "Content-Type: application/json\r\nContent-Length: 0\r\n";
+    for (method, more) in
+        [("GET", ""), ("POST", ""), ("POST", "Connection: Upgrade\r\nUpgrade: websocket\r\n")]
+    {
+        let reply = send(address, method, "/", &format!("{json}{more}{}", offer(PRIMARY)), b"").await;
+        assert_eq!(reply.status, 401, "{method} {more}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_without_tokens_selects_witan_if_offered_and_never_the_token() {
+    let network = devnet().await;
+    let only_token = offer(NAMED).replace("witan, ", "");
+    for (headers, expected) in [(offer(NAMED), vec!["witan"]), (only_token, vec![]), (String::new(), vec![])]
+    {
+        let (_, head) = Socket::handshake(network.server.local_addr(), &headers).await;
+        assert!(head.starts_with("HTTP/1.1 101 "), "{head}");
+        assert_eq!(selected(&head), expected, "{headers}");
+    }
+}
+
+#[tokio::test]
+async fn the_hint_covers_a_token_that_the_node_does_not_know() {
+    let (network, _) = serve(BOTH, &[]).await;
+    let header = "Authorization: Bearer a-token-of-another-node\r\n";
+    let reply = send(network.server.local_addr(), "POST", "/", header, b"").await;
+    let hint = reply.json()["error"]["data"]["hint"].to_string();
+    assert!(hint.contains("missing") && hint.contains("unknown"), "{hint}");
 }

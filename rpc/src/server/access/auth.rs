@@ -41,7 +41,12 @@ impl Token {
 
     pub(crate) fn of_request(headers: &HeaderMap) -> Option<Token> {
         let (scheme, token) = headers.get(AUTHORIZATION)?.as_bytes().split_at_checked("Bearer ".len())?;
-        scheme.eq_ignore_ascii_case(b"Bearer ").then(|| Token(hash(token.trim_ascii())))
+        scheme.eq_ignore_ascii_case(b"Bearer ").then(|| Token::presented(token.trim_ascii()))
+    }
+
+    /// The token that a client sent. Its form is not checked, since a malformed one matches no valid token.
+    pub(crate) fn presented(token: &[u8]) -> Token {
+        Token(hash(token))
     }
 }
 

@@ -3,7 +3,6 @@
 use super::auth::Token;
 use super::grant::Grant;
 use crate::error::RpcError;
-use hyper::header::HeaderMap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use tokio::sync::watch;
@@ -62,8 +61,8 @@ impl Session {
         Session { tokens, token: None }
     }
 
-    pub(crate) fn of_request(&self, headers: &HeaderMap) -> Session {
-        Session { tokens: self.tokens.clone(), token: Token::of_request(headers) }
+    pub(crate) fn with_token(&self, token: Option<Token>) -> Session {
+        Session { tokens: self.tokens.clone(), token }
     }
 
     pub(crate) fn grant(&self) -> Result<Arc<Grant>, RpcError> {

@@ -50,8 +50,7 @@ impl Handle for QueryContract {
         }
         let given = encoding.unwrap_or_default();
         let input = input.map_or(Ok(Vec::new()), |text| given.read(&text));
-        let input = input
-            .map_err(|error| RpcError::parameter_got("input", format!("{} text", given.name()), error))?;
+        let input = input.map_err(|error| RpcError::parameter_got("input", given.expected_bytes(), error))?;
         if input.len() > MAX_INPUT_BYTES {
             return Err(RpcError::parameter_got(
                 "input",

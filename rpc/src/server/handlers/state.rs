@@ -24,11 +24,10 @@ pub(in crate::server) fn read_prefix(
     text: &str,
     encoding: Encoding,
 ) -> Result<Vec<u8>, RpcError> {
+    let bytes = encoding
+        .read(text)
+        .map_err(|error| RpcError::parameter_got(name, encoding.expected_bytes(), error))?;
     let expected = format!("a key in {}", encoding.name());
-    let bytes = match encoding.read(text) {
-        Ok(bytes) => bytes,
-        Err(error) => return Err(RpcError::parameter_got(name, expected, error)),
-    };
     if bytes.len() > MAX_KEY_BYTES {
         let expected = format!("{expected} of at most {MAX_KEY_BYTES} bytes");
         return Err(RpcError::parameter_got(name, expected, bytes.len()));

@@ -1,21 +1,26 @@
 //! Transactions: decoded and judged by form here, by meaning in the backend.
 
 use super::{Handle, HandleFrom, Origin, Service, authorize, write_as};
+use crate::any_json::AnyJson;
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
     DEFAULT_WAIT_MS, GetTransaction, MAX_WAIT_MS, PrepareTransaction, SubmitBatch, SubmitTransaction,
 };
 use crate::parameter::{Parameter as _, TxInput};
-use crate::transaction_json::{signed_from_json, unsigned_from_json};
+use crate::transaction_json::{signed_from_json, unsigned_from_json, unsigned_to_json};
 use crate::view::{self, BatchItem, PreparedView};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
-use witan_types::{SignedTransaction, TransactionError, Wire, sha256};
+use witan_types::{SignedTransaction, TransactionError, Wire, codec, sha256};
+
+/// The client libraries' default lifetime of a transaction, before the network's parameters adjust it.
+const LIFETIME: Duration = Duration::from_secs(60);
 
 /// The transaction in either form, if its form is right. `name` is the parameter's, for errors.
 pub(super) fn read_signed(
@@ -40,14 +45,32 @@ pub(super) fn check_size(size: usize) -> Result<(), RpcError> {
     if size > MAX_TRANSACTION_BYTES { Err(TransactionError::TooLarge(size).into()) } else { Ok(()) }
 }
 
+/// Fills in the absent fields as a client library would.
+fn complete(mut draft: Map<String, Value>, service: &Service) -> Map<String, Value> {
+    let network = LazyCell::new(|| service.backend.genesis());
+    draft.entry("chain").or_insert_with(|| network.chain.to_string().into());
+    draft.entry("salt").or_insert_with(|| rand::random::<u64>().to_string().into());
+    draft.entry("expiresAtMs").or_insert_with(|| {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let expiry = now.saturating_add(network.genesis.parameters.lifetime(LIFETIME));
+        u64::try_from(expiry.as_millis()).unwrap_or(u64::MAX).into()
+    });
+    draft
+}
+
 impl Handle for PrepareTransaction {
-    async fn handle(self, _: &Service) -> Result<PreparedView, RpcError> {
-        let transaction = unsigned_from_json(&self.unsigned, "unsigned", self.encoding.unwrap_or_default())?;
+    async fn handle(self, service: &Service) -> Result<PreparedView, RpcError> {
+        let encoding = self.encoding.unwrap_or_default();
+        let transaction = unsigned_from_json(&complete(self.unsigned, service), "unsigned", encoding)?;
         transaction.check_form()?;
         let signing_bytes = transaction.signing_bytes();
         check_size(signing_bytes.len())?;
         let tx_id = witan_types::TxId(sha256(&[&signing_bytes]));
-        Ok(PreparedView { signing_bytes, tx_id })
+        let mut json = unsigned_to_json(&transaction, encoding);
+        // The submission then means the same bytes, whatever its own `encoding` is.
+        json.entry("encoding").or_insert_with(|| encoding.name().into());
+        let encoded = codec::encode(&transaction);
+        Ok(PreparedView { signing_bytes, tx_id, transaction: AnyJson(json.into()), encoded })
     }
 }
 

@@ -2,8 +2,10 @@
 //!
 //! A `Host` that is a bare address or a loopback name passes, any other only if configured: a name that an attacker
 //! points at this machine (DNS rebinding) does not. An `Origin`, which browsers add to what other sites' pages send,
-//! passes if it is the host itself, a loopback name or configured. Only pages of sites that are configured may read answers.
+//! passes if it is the host itself, a loopback name or configured. Only pages of sites that are configured may read answers,
+//! and on a devnet those of the browser's own machine.
 
+use crate::server::RpcConfig;
 use hyper::header::{HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::http::uri::{Authority, Scheme};
 use hyper::{Request, Uri, Version};
@@ -19,8 +21,9 @@ const NO_SITE: &str =
 pub(super) fn check(
     headers: &HeaderMap,
     uri: &Uri,
-    configured: &[String],
+    config: &RpcConfig,
 ) -> Result<Option<HeaderValue>, &'static str> {
+    let configured = &config.hosts;
     let named = text(headers, HOST);
     // What most requests have, and the rules below let pass.
     let is_plain = uri.authority().is_none() && !headers.contains_key(ORIGIN);
@@ -44,8 +47,9 @@ pub(super) fn check(
     let is_https = origin.as_ref().and_then(Uri::scheme) == Some(&Scheme::HTTPS);
     let port = |authority: &Authority| authority.port_u16().unwrap_or(if is_https { 443 } else { 80 });
     let is_own = |site: &Authority| is_same_host(site.host(), host_name) && port(site) == port(&host);
+    let may_read = |site: &str| is_configured(site, configured) || (config.devnet && is_local_site(site));
     match origin.as_ref().and_then(Uri::authority) {
-        Some(site) if is_configured(site.host(), configured) => Ok(has_site.then(|| asking.clone())),
+        Some(site) if may_read(site.host()) => Ok(has_site.then(|| asking.clone())),
         Some(site) if is_own(site) || is_loopback(site.host()) => Ok(None),
         _ => Err(if has_site { FOREIGN } else { NO_SITE }),
     }
@@ -83,6 +87,11 @@ fn is_address(host: &str) -> bool {
 
 fn is_loopback(host: &str) -> bool {
     is_same_host(host, "localhost") || address(host).is_some_and(|address| address.is_loopback())
+}
+
+/// Browsers also resolve every name below `localhost` to loopback (RFC 6761, section 6.3).
+fn is_local_site(host: &str) -> bool {
+    is_loopback(host) || without_root(host).to_ascii_lowercase().ends_with(".localhost")
 }
 
 fn is_configured(host: &str, configured: &[String]) -> bool {

@@ -7,10 +7,12 @@ use super::hosts;
 use super::outflow::Outflow;
 use super::probes::Probe;
 use super::room::Place;
+use super::subprotocols;
 use super::trace_context;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
 use crate::explorer::{self, Asset};
+use crate::server::access::auth::Token;
 use crate::server::access::tokens::Session;
 use crate::server::jsonrpc::answer::Answer;
 use crate::server::jsonrpc::dispatch::Caller;
@@ -84,8 +86,7 @@ impl Front {
     }
 
     async fn check_and_serve(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
-        let hosts = &self.caller.service.config.hosts;
-        let reader = match hosts::check(request.headers(), request.uri(), hosts) {
+        let reader = match hosts::check(request.headers(), request.uri(), &self.caller.service.config) {
             Ok(reader) => reader,
             Err(_) if hosts::is_exempt(&request) => None,
             Err(why) => return refuse(StatusCode::FORBIDDEN, why),
@@ -117,7 +118,9 @@ impl Front {
                 _ => not_allowed(path),
             };
         }
-        let session = self.caller.session.of_request(request.headers());
+        let is_upgrade = request.method() == Method::GET && ws::is_upgrade_request(&request);
+        let offered = || is_upgrade.then(|| subprotocols::token(request.headers())).flatten();
+        let session = self.caller.session.with_token(Token::of_request(request.headers()).or_else(offered));
         if !PUBLIC_PATHS.contains(&path) && session.grant().is_err() {
             return unauthorized();
         }
@@ -132,12 +135,10 @@ impl Front {
                 Ok(requester) => self.call(&requester, request).await,
                 Err(full) => self.too_many_connections(full, request).await,
             },
-            (&Method::GET, "" | "/ws") if ws::is_upgrade_request(&request) => {
-                match self.requester(request.headers(), session) {
-                    Ok(requester) => websocket::upgrade(self, requester, request),
-                    Err(full) => self.too_many_connections(full, request).await,
-                }
-            }
+            (_, "" | "/ws") if is_upgrade => match self.requester(request.headers(), session) {
+                Ok(requester) => websocket::upgrade(self, requester, request),
+                Err(full) => self.too_many_connections(full, request).await,
+            },
             (&Method::GET | &Method::HEAD, "/openrpc.json") => written(StatusCode::OK, self.openrpc.clone()),
             (_, "" | "/ws" | "/openrpc.json") => not_allowed(path),
             _ => refuse(

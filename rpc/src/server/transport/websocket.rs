@@ -5,6 +5,7 @@ mod reading;
 mod writing;
 
 use super::http::{Front, HttpAnswer, Requester, refuse};
+use super::subprotocols;
 use crate::server::jsonrpc::dispatch::{Caller, Told};
 use ending::Ending;
 use http_body_util::Full;
@@ -41,7 +42,8 @@ pub(super) fn upgrade(
 ) -> Result<HttpAnswer, BoxError> {
     match Handshake::new().receive_request(&request) {
         Err(error) => refuse(StatusCode::BAD_REQUEST, &format!("invalid WebSocket handshake: {error}")),
-        Ok(response) => {
+        Ok(mut response) => {
+            subprotocols::select(request.headers(), response.headers_mut());
             tokio::spawn(async move {
                 match hyper::upgrade::on(request).await {
                     Ok(upgraded) => {

@@ -313,7 +313,8 @@ impl Maker {
         if let Some(value) = schema.get("const") {
             return value.clone();
         }
-        for keyword in ["oneOf", "anyOf"] {
+        // In parameters, an `allOf` only wraps one reference.
+        for keyword in ["oneOf", "anyOf", "allOf"] {
             if let Some(schemas) = schema[keyword].as_array() {
                 let one = self.pick(schemas);
                 return self.by_schema(&one);

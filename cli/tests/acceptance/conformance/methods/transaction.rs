@@ -26,6 +26,12 @@ pub(super) fn cases(world: &World) -> Vec<Case> {
             json!({"unsigned": world.unsigned}),
             json!({"signingBytes": "<hex>", "txId": "<hash>"}),
         ),
+        case(
+            "tx_prepare",
+            json!({"unsigned": {"signer": "7".repeat(64), "ops": world.unsigned["ops"]}}),
+            json!({"encoded": "<hex>", "transaction": {"chain": world.unsigned["chain"], "signer": "<account>",
+                "salt": "<decimal>", "expiresAtMs": "<ms>", "checks": []}}),
+        ),
         case("tx_submit", json!({"tx": one.0, "wait": "accepted"}), status(&one.1, "<status>")),
         case(
             "tx_submit",

@@ -2,13 +2,17 @@
 
 use super::*;
 
+fn naming(host: &str) -> RpcConfig {
+    RpcConfig { hosts: vec![host.to_owned()], ..RpcConfig::default() }
+}
+
 fn judge(host: &str, origin: Option<&str>) -> bool {
     let mut headers = HeaderMap::new();
     headers.insert(HOST, host.parse().unwrap());
     if let Some(origin) = origin {
         headers.insert(ORIGIN, origin.parse().unwrap());
     }
-    check(&headers, &Uri::from_static("/"), &["node.example".to_owned()]).is_ok()
+    check(&headers, &Uri::from_static("/"), &naming("node.example")).is_ok()
 }
 
 #[test]
@@ -40,7 +44,7 @@ fn only_pages_of_configured_sites_may_read_answers() {
     let reader = |origin: &'static str, configured: &str| {
         let headers = [(HOST, "10.1.2.3:80"), (ORIGIN, origin)];
         let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value)));
-        check(&HeaderMap::from_iter(headers), &Uri::from_static("/"), &[configured.to_owned()])
+        check(&HeaderMap::from_iter(headers), &Uri::from_static("/"), &naming(configured))
     };
     let site = "https://App.example:8443";
     for configured in ["app.example", "*"] {
@@ -56,5 +60,5 @@ fn only_pages_of_configured_sites_may_read_answers() {
 
 #[test]
 fn a_request_without_a_host_is_not_served() {
-    assert!(check(&HeaderMap::new(), &Uri::from_static("/"), &[]).is_err());
+    assert!(check(&HeaderMap::new(), &Uri::from_static("/"), &RpcConfig::default()).is_err());
 }
