@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs nginx and openssl from Debian unless they are present, for the tests of docs/reverse-proxy.md.
+# Installs nginx and openssl from Debian unless they are present, for the tests of docs/reverse-proxy.md and docs/curl.md.
 set -eu
 
 PATH=$PATH:/usr/sbin
