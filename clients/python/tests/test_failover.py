@@ -27,7 +27,7 @@ class FailoverTest(WithFakes):
             await self.client("http://localhost:1", retry_for=0).submit(signed)
         self.assertFalse(caught.exception.sent)
 
-    @patch("witan.submission.MAX_UNSENT_S", 0)
+    @patch("witan.submission.MAX_UNSENT_SHARE", 0)
     async def test_a_write_is_signed_again_only_while_it_has_never_left(self):
         def admitted_later(params):
             clock.return_value += 1

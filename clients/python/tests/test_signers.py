@@ -2,13 +2,14 @@
 
 import asyncio
 import threading
+from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import patch
 
 from fakes import DEADLINE_S, WithFakes, signed_in, status
 from test_leases import CHECK_FAILED, FREE, TTL, WithClock, clock, granted, kinds
 from vectors import secret
-from witan import Client, Delete, Put, PutExpiring, Renew, SigningError
+from witan import Client, Delete, Put, PutExpiring, Renew, SigningError, TransportError
 
 KEY = secret(2)
 
@@ -60,6 +61,24 @@ class SignersTest(WithFakes):
                 await client.put("k", "v")
             self.assertEqual(len(asked), 1)
         self.assertEqual(node.requests["tx_submit"], [])
+
+    async def test_a_slow_signer_is_asked_once_although_its_node_is_left(self):
+        asked = []
+
+        async def sign(message):
+            asked.append(message)
+            await asyncio.sleep(0.9)
+            return KEY.sign(message)
+
+        node = await self.node(tx_submit=[status("committed")])
+        for urls in ([self.dead_url(), node], [self.dead_url(), self.dead_url()]):
+            client, connected = self.client(*urls, key=signer(sign), retry_for=0), self.client(node, key=KEY)
+            await connected.sign([Put("k", "v")])
+            client._genesis = connected._genesis
+            asked.clear()
+            with nullcontext() if node in urls else self.assertRaises(TransportError):
+                await asyncio.wait_for(client.put("k", "v"), DEADLINE_S)
+            self.assertEqual(len(asked), 1)
 
     async def test_an_invalid_signer_is_rejected_at_once(self):
         for change in [

@@ -41,7 +41,7 @@ const AFTER_EXPIRY_MS = 60_000;
 const AFTER_REJECTION_MS = 30_000;
 const REQUEST_TOO_LARGE = -32007;
 // Any other error can follow admission: a stopping node reports SYNCING for transactions that it has taken, and a forwarding
-// node reports MEMPOOL_FULL before all members have answered.
+// node older than 0.1.2 reports MEMPOOL_FULL before all members have answered.
 const REFUSALS: number[] = [ERROR_CODES.Rejected, ERROR_CODES.BadParameter, ERROR_CODES.RateLimited, ERROR_CODES.Unauthorized, REQUEST_TOO_LARGE];
 
 export const pastExpiry: Patience = (untilExpiryMs) => untilExpiryMs + AFTER_EXPIRY_MS;

@@ -1,5 +1,6 @@
 """Submits the same bytes until a node reports their outcome."""
 
+import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
@@ -18,10 +19,10 @@ Sign = Callable[[], Awaitable[SignedTransaction]]
 
 NODE_WAIT_MS = 10_000
 MAX_EXPIRY_WAIT_S = 120.0
-# A transaction that has never left the client is signed again at this age, such as after a second node's queue.
-MAX_UNSENT_S = 1.0
+# A transaction that has never left the client is signed again after this share of its lifetime.
+MAX_UNSENT_SHARE = 0.25
 # Any other error can follow admission: a stopping node reports SYNCING for transactions that it has taken, and a
-# forwarding node reports MEMPOOL_FULL before all members have answered.
+# forwarding node older than 0.1.2 reports MEMPOOL_FULL before all members have answered.
 _NOT_ADMITTED = (Code.REJECTED, Code.BAD_PARAMETER, Code.REQUEST_TOO_LARGE, Code.RATE_LIMITED, Code.UNAUTHORIZED)
 
 
@@ -39,7 +40,8 @@ class Submission:
         self._cluster, self._source, self._wait, self._node_timeout = cluster, source, wait, node_timeout
         self._retry = Retry(cluster.retry_for)
         self._signed: SignedTransaction | None = None
-        self._signed_at = self._first_timeout = inf
+        self._signing: asyncio.Future[SignedTransaction] | None = None
+        self._stale_at = self._first_timeout = inf
         self._sends = 0
         self._in_doubt = False
 
@@ -55,6 +57,10 @@ class Submission:
             if isinstance(error, TransportError):
                 error.sent = False
             raise
+        finally:
+            # Reading the error of a finished signer keeps asyncio from logging it.
+            if self._signing and not (self._signing.cancel() or self._signing.cancelled()):
+                self._signing.exception()
         if outcome.is_final and outcome.status != "committed":
             raise TransactionFailedError(outcome, signed.transaction.checks)
         return outcome
@@ -65,13 +71,19 @@ class Submission:
             return signed, await self._submit(node, signed)
 
     async def _transaction(self) -> SignedTransaction:
-        if self._signed is None:
+        if self._signed is None and self._signing is None:
             # The wait in the queue does not count against the retries.
             self._retry.deadline = time.monotonic() + self._cluster.retry_for
-        elif self._sends or time.monotonic() - self._signed_at < MAX_UNSENT_S:
+        if self._signed and (self._sends or time.monotonic() < self._stale_at):
             return self._signed
-        self._signed = self._source if isinstance(self._source, SignedTransaction) else await self._source()
-        self._signed_at = time.monotonic()
+        if isinstance(self._source, SignedTransaction):
+            self._signed = self._source
+            return self._signed
+        # A node may be left while the signer works, and the next attempt then awaits the same signature.
+        self._signing = self._signing or asyncio.ensure_future(self._source())
+        self._signed, self._signing = await asyncio.shield(self._signing), None
+        lifetime = self._signed.transaction.expires_at_ms / 1000 - time.time()
+        self._stale_at = time.monotonic() + lifetime * MAX_UNSENT_SHARE
         return self._signed
 
     async def _submit(self, node: Node, signed: SignedTransaction) -> Outcome:
