@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::output::Output;
 use credentials::{ReadOnce, Tokens};
 use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::sync::{Once, OnceLock};
 use witan_rpc::{ClientOptions, TrustRoots, redact_url};
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
 
@@ -140,7 +140,13 @@ impl Context {
     /// # Errors
     /// If its file can't be read.
     pub(crate) fn rpc_token(&self) -> Result<Option<String>, CliError> {
-        Ok(self.rpc_token.get(credentials::read_tokens)?.and_then(Tokens::shared))
+        static WARNING: Once = Once::new();
+        let shared = self.rpc_token.get(credentials::read_tokens)?.map(Tokens::shared);
+        if shared == Some(None) {
+            let text = "--rpc-token has a token for each node, which is ignored here: this command takes one for all nodes";
+            WARNING.call_once(|| self.output.warn(text));
+        }
+        Ok(shared.flatten())
     }
 
     /// Returns the certificates of `--rpc-ca`, if it is given.

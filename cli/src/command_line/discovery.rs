@@ -8,14 +8,18 @@ use witan_testnet::local::{DEFAULT_DIR, Network, shell_quoted};
 /// The commands that create a network. They stay in the working directory, or else a script's `--reset` would delete the
 /// network of the project around it.
 const CREATING: [&str; 4] = ["dev", "testnet up", "testnet run", "bench"];
+/// The `testnet` commands that change no network.
+const INSPECTING: [&str; 6] =
+    ["testnet check", "testnet env", "testnet keys", "testnet list", "testnet logs", "testnet status"];
 
-/// Replaces the default `--dir` with the nearest `.witan` above. If the command creates a namesake of a network there
-/// instead, returns a warning.
+/// Replaces the default `--dir` with the nearest `.witan` above. Returns a warning if the command may change a network
+/// there, or creates a namesake of one instead.
 pub(super) fn apply(command: &str, global: &mut Global) -> Option<String> {
     let found = above(&std::env::current_dir().ok()?, rustix::process::geteuid().as_raw())?;
     if !CREATING.contains(&command) {
+        let warning = format!("using the network in {}", shell_quoted(&found.to_string_lossy()));
         global.dir = found;
-        return None;
+        return (command.starts_with("testnet ") && !INSPECTING.contains(&command)).then_some(warning);
     }
     let is_lasting =
         matches!(command, "dev" | "testnet up") && !global.typed.iter().any(|it| it == "temporary");

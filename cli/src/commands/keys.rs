@@ -47,7 +47,7 @@ enum What {
     /// Show a key file's public key and account; needs no password
     #[command(after_help = "Example:\n  witan keys show operator.key")]
     Show {
-        /// Key file
+        /// Key file, hex seed or PEM private key
         file: PathBuf,
     },
     /// List the public keys in a node's home directory
@@ -78,7 +78,11 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
         What::Export(args) => transfer::export(&args, context)?,
         What::Show { file } => {
             let access = Access::from_environment().map_err(NodeError::from)?;
-            KeyReport::read("file", &file, access)?.print(context);
+            let report = match transfer::read_exported(&file) {
+                Some(secret) => KeyReport::new("file", secret.public(), false, &file),
+                None => KeyReport::read("file", &file, access)?,
+            };
+            report.print(context);
         }
         What::List { home } => {
             let home = Home::new(home);

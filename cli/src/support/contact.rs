@@ -3,6 +3,7 @@
 use crate::context::{Context, running_urls};
 use crate::error::CliError;
 use crate::support::remote::{connect_to_any, failed, unless_silent};
+use witan_rpc::client::PROBE_TIMEOUT;
 use witan_rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_testnet::local::{Network, command};
 
@@ -91,7 +92,9 @@ impl Contact {
     ) -> Result<T, ClientError> {
         let mut nodes = self.nodes();
         nodes.sort_by_key(|node| Some(node.url()) == search.suspect);
-        let ask = async |node: &Client, is_last| unless_silent(node, is_last, question(node)).await?;
+        let ask = async |node: &Client, is_last: bool| {
+            unless_silent(node, (!is_last).then_some(PROBE_TIMEOUT), question(node)).await?
+        };
         let mut best = ask(nodes.first().unwrap_or(&self.client), nodes.len() == 1).await;
         for (asked, node) in (1..).zip(&nodes).skip(1) {
             if search.usefulness(&best) == Usefulness::Final {

@@ -139,7 +139,7 @@ impl KeyReport {
         KeyReport { remote: true, ..KeyReport::new(role, key, false, &home.signer_keys_path()) }
     }
 
-    fn new(role: &str, public: PublicKey, encrypted: bool, path: &Path) -> KeyReport {
+    pub(crate) fn new(role: &str, public: PublicKey, encrypted: bool, path: &Path) -> KeyReport {
         KeyReport {
             role: role.into(),
             public: Hash(public.0).to_string(),

@@ -5,7 +5,6 @@ use crate::error::CliError;
 use crate::support::text::encoding;
 use std::time::{Duration, Instant};
 use witan_input::text::excerpt;
-use witan_rpc::client::PROBE_TIMEOUT;
 use witan_rpc::{At, Client, ClientError, ClientOptions, Encoded, Encoding, RpcError, TransactionDetail};
 use witan_types::{BlockId, GroupId};
 
@@ -30,16 +29,16 @@ pub(crate) fn connect_to_any(urls: &[String], options: &ClientOptions) -> Result
     clients.collect::<Result<Vec<_>, _>>().and_then(Client::with_failover).map_err(failed)
 }
 
-/// Runs requests to one node. If it is silent and fails a probe, they end early, unless it is the last node to ask.
+/// Runs requests to one node. With a `patience`, they end early if the node is silent and fails a probe.
 pub(crate) async fn unless_silent<T>(
     node: &Client,
-    is_last: bool,
+    patience: Option<Duration>,
     requests: impl Future<Output = T>,
 ) -> Result<T, ClientError> {
     tokio::select! {
         biased;
         answer = requests => Ok(answer),
-        error = node.silence(PROBE_TIMEOUT), if !is_last => Err(error),
+        error = node.silence(patience.unwrap_or_default()), if patience.is_some() => Err(error),
     }
 }
 

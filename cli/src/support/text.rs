@@ -83,6 +83,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     // The terms are added here, because humantime's own sum can panic at the end of its range.
     for term in text.trim().as_bytes().chunk_by(|before, next| !starts_term(*before, *next)) {
         let term = String::from_utf8_lossy(term);
+        // humantime has further units, among them `M` for a month, which would pass for a minute.
+        if !["", "ms", "s", "m", "h", "d"].contains(&term.trim_matches(|it: char| !it.is_alphabetic())) {
+            return Err(invalid());
+        }
         let part = match humantime::parse_duration(&term) {
             Ok(part) => part,
             // humantime counts milliseconds in nanoseconds, which overflow sooner.
@@ -128,10 +132,10 @@ mod tests {
         ] {
             assert_eq!(duration(text), Ok(Duration::from_millis(millis)), "{text}");
         }
-        for bad in ["", " ", "s", "60", "-1s", "1 0s", "soon"] {
+        for bad in ["", " ", "s", "60", "-1s", "1 0s", "soon", "1M"] {
             assert!(duration(bad).unwrap_err().contains("expected a number with"), "{bad}");
         }
-        assert!(duration("500us").unwrap_err().contains("whole number of milliseconds"));
+        assert!(duration("0.5ms").unwrap_err().contains("whole number of milliseconds"));
     }
 
     #[test]

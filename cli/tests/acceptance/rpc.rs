@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod bad_input;
 mod certificates;
 mod connections;
+mod failover;
 mod listing;
 mod outcome;
 mod proofs;

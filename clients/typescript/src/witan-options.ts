@@ -25,7 +25,7 @@ export interface WitanOptions {
   verifier?: Verifier | undefined;
   /** The bearer token for the nodes that have none of their own. */
   token?: string | undefined;
-  /** The longest wait for one response, on top of a submission's 10 seconds at the node. Default: 15,000. */
+  /** The longest wait for the signer, and for one response on top of a submission's 10 seconds at the node. Default: 15,000. */
   timeoutMs?: number | undefined;
   /** How long new rounds over all nodes may start. For a transaction in doubt, it counts from the expiry. Default: 30,000. */
   retryForMs?: number | undefined;

@@ -99,7 +99,7 @@ export class Witan {
     [this.#signer, this.#verifier, this.address] = [signer, verifier, signer === undefined ? undefined : accountOf(signer)];
     // After the expiry, any working node can tell the outcome.
     const patience = (untilExpiryMs: number, isInDoubt: boolean) => retryForMs + (isInDoubt ? Math.min(untilExpiryMs, MAX_EXPIRY_WAIT_MS) : 0);
-    this.#settings = { patience, expiryIsStatus: true };
+    this.#settings = { patience, expiryIsStatus: true, signerTimeoutMs: timeoutMs };
     this.#unlink = onAbort([scopeOf(clients)], (reason) => this.#closed.abort(reason));
   }
 

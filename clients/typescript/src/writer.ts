@@ -9,6 +9,7 @@ import { TransportError } from "./errors.js";
 import { estimateOps } from "./estimate.js";
 import type { SecretKey } from "./keys.js";
 import { type Lifetimes, lifetimes } from "./requests.js";
+import { until } from "./timer.js";
 import { type Signer, accountOf, ownTurn, signWith } from "./signer.js";
 import { MAX_NODE_WAIT_MS, NODE_WAIT_MS, type Patience, type Plan, type Status, deliver, hasExpired } from "./submission.js";
 import { type CheckInput, type OpInput, type Signed, type TransactionInput, transaction } from "./transaction.js";
@@ -40,6 +41,8 @@ export interface Settings {
   signal?: AbortSignal | undefined;
   /** The longest wait for one node. Default: the client's timeout, after the node's own wait. */
   timeoutMs?: number | undefined;
+  /** The longest wait for the signer, which holds a place among the calls in flight. */
+  signerTimeoutMs?: number | undefined;
   /** How long a read is retried. Default: the cluster's. */
   retryForMs?: number | undefined;
   /** Default: the default lifetime and a grace period. */
@@ -61,6 +64,7 @@ export const WRITER_OPTIONS: (keyof WriterOptions)[] = [...CLIENT_OPTIONS, "chai
 export const NODE_TIMEOUT_MS = 5_000;
 /** The time for which a submission is still retried after its transaction's lifetime. */
 const GRACE_MS = 10_000;
+const SIGNER_TIMEOUT_MS = 15_000;
 const FINAL = ["committed", "failed", "aborted", "expired"];
 
 /** The reason for which an executed transaction had no effect; empty for any other error. */
@@ -110,7 +114,11 @@ export class Writer {
     const draft = transaction(input);
     return async () => {
       if (this.#settings.lane === undefined) await ownTurn();
-      return signWith({ ...draft, expiresAtMs: BigInt(Math.floor(expiresAtMs ?? Date.now() + lifetime)) }, this.#signer);
+      const limit = this.#settings.signerTimeoutMs ?? SIGNER_TIMEOUT_MS;
+      const expiring = { ...draft, expiresAtMs: BigInt(Math.floor(expiresAtMs ?? Date.now() + lifetime)) };
+      const signed = await until(performance.now() + limit, signal, () => signWith(expiring, this.#signer));
+      if (signed === null) throw new Error(`the signer did not answer within ${limit} ms, so nothing was sent`);
+      return signed;
     };
   }
 

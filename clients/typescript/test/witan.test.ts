@@ -44,6 +44,13 @@ test("a write is signed only once it has a place, and closing leaves only sent o
   await assert.rejects(witan.get("a"), /the client is closed/);
 });
 
+test("a signer that never answers fails its write, and frees its place", async (t) => {
+  const { url } = await ledgerNode(t);
+  const witan = new Witan({ nodes: url, timeoutMs: 1_000, signer: { publicKey: signer.publicKey, sign: () => new Promise<Uint8Array>(() => undefined) } });
+  const writes = Array.from({ length: 64 }, () => assert.rejects(witan.put("a", "b"), /the signer did not answer within 1000 ms/));
+  await Promise.all([...writes, witan.get("a")]);
+});
+
 test("the signatures of a burst let other work run between them", async () => {
   const [node, sentBefore] = [heldNode(() => false), [] as number[]];
   const sign = (message: Uint8Array) => (sentBefore.push(node.calls.length), signer.sign(message));

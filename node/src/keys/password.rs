@@ -154,7 +154,7 @@ fn undecoded_password(bytes: &[u8]) -> std::io::Result<Password> {
 fn prompt(query: &str) -> Result<Password, NodeError> {
     let no_terminal = |_| {
         NodeError::Password(format!(
-            "there is no terminal to prompt on: set {PASSWORD_FILE_VARIABLE} to a password file"
+            "there is no terminal to prompt on: pass --password-file FILE, or set {PASSWORD_FILE_VARIABLE}"
         ))
     };
     let mut terminal = File::options().read(true).write(true).open("/dev/tty").map_err(no_terminal)?;

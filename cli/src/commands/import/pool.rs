@@ -9,8 +9,9 @@ use crate::support::views::rules_of;
 use futures::future::join_all;
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witan_ledger::configuration::WriteRules;
+use witan_rpc::client::PROBE_TIMEOUT;
 use witan_rpc::methods::CheckPositions;
 use witan_rpc::{
     Bookmark, Client, ClientError, GenesisView, Rejection, RpcError, TransactionState, TxStatusView,
@@ -20,6 +21,8 @@ use witan_types::{BlockId, GroupId, Height, TxId};
 
 /// How long a node may take to answer before the next one is asked.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// How long a node may report no outcome before the next one is used. It may be cut off from the others.
+const PROGRESS_WITHIN: Duration = Duration::from_secs(10);
 /// How long to wait before the same bytes go to a node that is not ready, in milliseconds.
 const NOT_READY_MS: u64 = 500;
 const METHOD_NOT_FOUND: i32 = -32601;
@@ -30,6 +33,8 @@ pub(super) struct Pool {
     any: Client,
     /// For the transactions, whose outcomes and positions must come from one node.
     nodes: Failover<Vec<Client>>,
+    /// Since when the node in use has been asked without reporting an outcome.
+    waiting_since: Option<Instant>,
     /// The newest block of each group among the outcomes that were reported last.
     reported: BTreeMap<GroupId, Height>,
 }
@@ -47,7 +52,7 @@ impl Pool {
             urls.extend(running_urls(&network).into_iter().filter(|url| url != named));
         }
         let any = connect_to_any(&urls, &context.client_options()?.timeout(ANSWER_WITHIN))?;
-        Ok(Pool { nodes: Failover::new(any.nodes(), 0), any, reported: BTreeMap::new() })
+        Ok(Pool { nodes: Failover::new(any.nodes(), 0), any, waiting_since: None, reported: BTreeMap::new() })
     }
 
     pub(super) async fn genesis(&self) -> Result<GenesisView, ClientError> {
@@ -68,9 +73,14 @@ impl Pool {
 
     /// Asks each node at most once, until one succeeds.
     async fn ask<T>(&mut self, request: impl AsyncFn(&Client) -> Result<T, String>) -> Result<T, String> {
+        if self.waiting_since.take_if(|since| since.elapsed() >= PROGRESS_WITHIN).is_some() {
+            self.nodes.advance();
+        }
+        self.waiting_since.get_or_insert_with(Instant::now);
         let left = Cell::new(self.any.nodes().len());
         let ask = |node| {
-            let answer = unless_silent(node, left.replace(left.get() - 1) == 1, request(node));
+            let has_next = left.replace(left.get() - 1) > 1;
+            let answer = unless_silent(node, has_next.then_some(PROBE_TIMEOUT), request(node));
             async { answer.await.map_err(|error| error.to_string())? }
         };
         self.nodes.call(ask).await
@@ -88,6 +98,9 @@ impl Network for Pool {
             statuses.into_iter().collect::<Result<Vec<TxStatusView>, _>>().map_err(|error| error.to_string())
         };
         let statuses = self.ask(look_up).await?;
+        if statuses.iter().any(|status| status.status.is_final()) {
+            self.waiting_since = None;
+        }
         self.reported.clear();
         for (group, height) in statuses.iter().filter_map(|status| status.group.zip(status.height)) {
             let newest = self.reported.entry(group).or_default();

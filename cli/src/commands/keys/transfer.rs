@@ -7,7 +7,7 @@ use crate::support::keys::{KeyReport, Protection};
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::spki::der::pem::LineEnding;
 use ed25519_dalek::pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _, KeypairBytes};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use witan_input::Document;
 use witan_node::keys::{self, Access, PasswordSource};
 use witan_types::{Hash, SecretKey};
@@ -54,6 +54,11 @@ fn parse(text: &str) -> Option<SecretKey> {
         seed = SigningKey::from_pkcs8_pem(&lines.join("\n")).ok()?.to_bytes();
     }
     Some(SecretKey::from_seed(seed))
+}
+
+/// Reads a regular file in one of the formats of `export`. A pipe could not be read again in another format.
+pub(super) fn read_exported(path: &Path) -> Option<SecretKey> {
+    parse(path.is_file().then(|| Document::read(path, MAX_BYTES))?.ok()?.text())
 }
 
 pub(super) fn import(args: &Import, context: &Context) -> Result<(), CliError> {

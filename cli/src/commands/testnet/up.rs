@@ -28,8 +28,8 @@ const READY_PER_NODE: Duration = Duration::from_secs(4);
 ///
 /// # Errors
 /// If it can't be made or started, or a node has no block in time.
-pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    settings::check(&args.set)?;
+pub(super) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
+    settings::resolve(&mut args.set)?;
     let (protocol, source) = (args.protocol()?, read_source(&args, context)?);
     let interrupted = interrupted()?;
     if !args.temporary {

@@ -4,6 +4,7 @@ use super::hosts::{Hosts, waiting_for};
 use super::order::Order;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
 use crate::output::Output;
+use crate::support::remote::unless_silent;
 use std::cell::RefCell;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -14,6 +15,8 @@ use witan_types::{GroupId, Height};
 
 /// The delay before an event that waits for another shard is tried again, and before a change of hosts.
 const HOLD: Duration = Duration::from_millis(100);
+/// How long a watched node may leave a probe unanswered, about as long as its WebSocket may be silent.
+pub(super) const SILENCE: Duration = Duration::from_secs(5);
 /// How often the positions follow blocks without events, so that pruning does not overtake them.
 const IDLE: Duration = Duration::from_secs(5);
 
@@ -153,7 +156,8 @@ impl<'a, S: Follow> Feed<'a, S> {
     ) -> Result<bool, ClientError> {
         loop {
             let from = order.borrow().unlisted(group);
-            let page = match self.node.call(&ListHandoffs { group, from: Some(from) }).await {
+            let request = ListHandoffs { group, from: Some(from) };
+            let page = match unless_silent(&self.node, Some(SILENCE), self.node.call(&request)).await? {
                 // A node of an earlier release.
                 Err(ClientError::Other(error)) if error.code == METHOD_NOT_FOUND => {
                     order.borrow_mut().ignore(group);

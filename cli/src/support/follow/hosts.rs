@@ -1,12 +1,13 @@
 //! Finds the nodes that can serve a subscription: one for all groups, or else one for each.
 
-use super::feed::Feed;
+use super::feed::{Feed, SILENCE};
 use super::order::Order;
 use super::positions::Positions;
 use super::{METHOD_NOT_FOUND, PAUSE, is_away};
 use crate::error::CliError;
 use crate::output::Output;
 use crate::support::contact::{Contact, Search};
+use crate::support::remote::unless_silent;
 use futures::stream::{self, FuturesUnordered, Stream, StreamExt as _};
 use std::cell::RefCell;
 use witan_rpc::client::{Follow, Following};
@@ -130,7 +131,8 @@ impl<'a, S: Follow> Hosts<'a, S> {
                         if !is_retired => {}
                     (Err(error), _) if is_away(&error) => {}
                     (Err(ClientError::Rpc(RpcError::Pruned { .. })), Some(node)) => {
-                        if !node.status().await.is_err_and(|error| is_away(&error)) {
+                        let status = unless_silent(node, Some(SILENCE), node.status()).await.flatten();
+                        if !status.is_err_and(|error| is_away(&error)) {
                             // It may have returned since it was asked.
                             former = None;
                             continue;

@@ -163,6 +163,8 @@ fn a_subdirectory_finds_the_networks_above_but_never_replaces_them() {
     let by_variable =
         said(witan(&["testnet", "list", "--json"]).env("WITAN_DIR", ".witan").current_dir(&below));
     assert_eq!(by_variable.json(), serde_json::json!([]));
+    let down = from_below(&["testnet", "down"]);
+    assert!(down.stderr.contains("using the network in"), "{down:?}");
 
     // The network above has four validators, so resuming it would be refused for another reason.
     let up = from_below(&["testnet", "up", "-d", "-n", "0"]);

@@ -56,7 +56,7 @@ async fn a_transaction_is_shown_with_its_ops_and_its_time(testnet: &mut Testnet)
         (&"committed".into(), &"a".into())
     );
     let time = date(&document["timeMs"]);
-    shows(testnet, &format!("tx show {id}"), &[&time, signer, "b=absent", "put a = 1  (TTL 1day)"]).await;
+    shows(testnet, &format!("tx show {id}"), &[&time, signer, "b=absent", "put a = 1  (TTL 1d)"]).await;
     shows(testnet, &format!("tx status {id}"), &[&format!("`witan tx show {id}")]).await;
     shows(testnet, "tx list --limit 1 --account 0", &["1 transaction up to", "Z  committed"]).await;
     let written = date(&json(testnet, "state history a").await["items"][0]["timeMs"]);
@@ -73,6 +73,11 @@ async fn an_encrypted_key_signs_with_a_password_file(testnet: &mut Testnet) {
     let made = run(&["keys", "new", "--out", key, "--password-file", password, "--json"]).await.json();
     let shown = run(&["keys", "show", key, "--json"]).await.json();
     assert_eq!((&shown["account"], &shown["encrypted"]), (&made["account"], &true.into()));
+    for format in ["pem", "hex"] {
+        let out = format!("{key}.{format}");
+        run(&["keys", "export", key, "--password-file", password, "--format", format, "--out", &out]).await;
+        assert_eq!(run(&["keys", "show", &out, "--json"]).await.json()["account"], made["account"]);
+    }
     let sent = json(testnet, &format!("tx put signed 1 --from {key} --password-file {password}")).await;
     assert_eq!(sent["status"], "committed");
     let missing = format!("--from {key} --password-file {password}.missing");

@@ -174,7 +174,7 @@ impl fmt::Display for BenchReport {
             self.share_of_limit,
             limit_tx_per_s(*cores, *nodes, self.verify_us)
         )?;
-        write!(f, "  lost {}", self.lost)?;
+        write!(f, "  unconfirmed {}", self.lost)?;
         self.lost_fates.write(f)?;
         write!(f, ", failed submissions {}, mempool full {} times", self.failed, self.mempool_full)?;
         if self.load_ran_out {

@@ -136,8 +136,11 @@ pub async fn run_layout(
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     // The plan decides how many batches are in flight.
     let unbounded = ClientOptions::default().max_calls(usize::MAX);
-    let clients: Vec<Client> =
-        plan.nodes.iter().map(|node| Client::with_options(&node.rpc, &unbounded)).collect::<Result<_, _>>()?;
+    let clients: Vec<Client> = plan
+        .nodes
+        .iter()
+        .map(|node| Client::with_options(&node.rpc, &unbounded))
+        .collect::<Result<_, _>>()?;
     let genesis = Client::new(&first.rpc)?.genesis().await?;
     let groups: Vec<GroupId> = genesis.genesis.user_groups().collect();
     let engine =

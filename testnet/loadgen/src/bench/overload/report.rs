@@ -137,7 +137,7 @@ impl Overload {
             "  memory          {rss_mb:>9.0} MB  ({:.2} times that at the peak)",
             rss_mb / peak.rss_mb
         )?;
-        write!(f, "  lost {}", self.lost)?;
+        write!(f, "  unconfirmed {}", self.lost)?;
         self.lost_fates.write(f)?;
         if offers.load_ran_out {
             write!(f, "\n  less was offered because the presigned transactions ran out")?;
