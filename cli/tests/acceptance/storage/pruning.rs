@@ -50,8 +50,6 @@ fn a_node_without_the_shard_reports_expiry_only_while_the_shard_has_the_evidence
             require(report["groups"][1]["oldestHeight"].as_u64() > Some(height), &report)
         })
         .await;
-        let shown = testnet.run(&["tx", "show", &old.id().to_string()]).await;
-        assert!((shown.stdout.clone() + &shown.stderr).contains("pruned"), "{shown:?}");
         let unsent = Transaction { expires_at_ms: witan_testnet::unix_ms(), ..old.transaction.clone() }
             .sign(&testnet.secret(0));
         write(testnet, "n0", &["b"], "filler").await;
@@ -99,6 +97,8 @@ async fn prune_and_restart(testnet: &mut Testnet) {
         assert!(report["bytesAfter"].as_u64() < report["bytesBefore"].as_u64(), "{node}: {report}");
     }
     reports_pruned_heights(&rpc(testnet, "n0"), height).await;
+    let shown = run(&["tx", "show", &old.id().to_string(), "--rpc", &rpc(testnet, "n0")]).await;
+    assert!(shown.code == Some(1) && shown.stderr.contains("or has pruned it"), "{shown:?}");
     let resubmitted = testnet.client("n0").submit(&old, Wait::Committed, DEADLINE).await.unwrap_err();
     assert!(matches!(resubmitted.rpc(), Some(RpcError::Pruned { .. })), "{resubmitted}");
     let history = run(&["state", "history", OLD_KEY, "--rpc", &rpc(testnet, "n0")]).await;

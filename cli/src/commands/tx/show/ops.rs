@@ -32,8 +32,8 @@ pub(super) fn describe(op: &Op, hex: bool) -> String {
         Op::Add { key: name, delta } => format!("add {delta} to {}", key(name)),
         Op::AddBounded { key: name, delta, min, max } => {
             // The ends of the range stand for missing bounds.
-            let min = (*min > i128::MIN).then(|| format!(", min {min}")).unwrap_or_default();
-            let max = (*max < i128::MAX).then(|| format!(", max {max}")).unwrap_or_default();
+            let min = if *min > i128::MIN { format!(", min {min}") } else { String::new() };
+            let max = if *max < i128::MAX { format!(", max {max}") } else { String::new() };
             format!("add {delta} to {}{min}{max}", key(name))
         }
         Op::Transfer { to, amount } => format!("transfer {amount} to {to}"),
