@@ -5,6 +5,7 @@
 //! `config.toml`, or the default. An unknown key in any source is an error.
 
 mod document;
+mod duration;
 mod environment;
 mod file;
 mod problems;
@@ -12,6 +13,7 @@ mod setting;
 mod settings;
 
 pub use document::SettingInfo;
+pub use duration::parse_duration;
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
 pub use setting::{

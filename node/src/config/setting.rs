@@ -105,23 +105,11 @@ trait Expected {
 
 number!(u32, u64);
 
-/// Durations: an integer and a unit, such as "500ms", "10s", "2m" or "1h".
+/// Durations, such as "500ms", "10s" or "1h30m".
 impl Setting for Duration {
     fn read(value: &toml::Value) -> Result<Duration, String> {
         let expected = "a duration such as \"500ms\", \"10s\", \"2m\" or \"1h\"";
-        let text = text_of(value, expected)?;
-        let split = text.find(|letter: char| !letter.is_ascii_digit()).ok_or(expected)?;
-        let (number, unit) = text.split_at(split);
-        let number: u64 = number.parse().map_err(|_| expected)?;
-        let unit_ms: u64 = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return Err(expected.into()),
-        };
-        number.checked_mul(unit_ms).map(Duration::from_millis).ok_or_else(|| expected.into())
+        super::parse_duration(text_of(value, expected)?).map_err(|_| expected.into())
     }
 
     fn show(&self) -> String {

@@ -13,13 +13,7 @@ fn listed() -> Value {
         "height": "<number>", "index": "<number>", "timeMs": "<ms>", "sealed": "<bool>"})
 }
 
-pub(super) fn cases(world: &World) -> Vec<Case> {
-    let fresh: Vec<(String, String)> = world.fresh.iter().map(|tx| (hex(tx), tx.id().to_string())).collect();
-    let [one, two, three, four, five, six, ..] = &fresh[..] else { panic!("too few transactions") };
-    let (known, height) = (&world.committed.0, world.committed.1);
-    let read = json!({"key": "<hex>", "value": "0x6f6e65", "type": "bytes", "version": "<decimal>"});
-    let never = format!("0x{}", "7".repeat(64));
-    let listed = listed();
+fn prepare_cases(world: &World) -> Vec<Case> {
     vec![
         case(
             "tx_prepare",
@@ -32,6 +26,17 @@ pub(super) fn cases(world: &World) -> Vec<Case> {
             json!({"encoded": "<hex>", "transaction": {"chain": world.unsigned["chain"], "signer": "<account>",
                 "salt": "<decimal>", "expiresAtMs": "<ms>", "checks": []}}),
         ),
+    ]
+}
+
+pub(super) fn cases(world: &World) -> Vec<Case> {
+    let fresh: Vec<(String, String)> = world.fresh.iter().map(|tx| (hex(tx), tx.id().to_string())).collect();
+    let [one, two, three, four, five, six, ..] = &fresh[..] else { panic!("too few transactions") };
+    let (known, height) = (&world.committed.0, world.committed.1);
+    let read = json!({"key": "<hex>", "value": "0x6f6e65", "type": "bytes", "version": "<decimal>"});
+    let never = format!("0x{}", "7".repeat(64));
+    let listed = listed();
+    let others = [
         case("tx_submit", json!({"tx": one.0, "wait": "accepted"}), status(&one.1, "<status>")),
         case(
             "tx_submit",
@@ -89,5 +94,6 @@ pub(super) fn cases(world: &World) -> Vec<Case> {
             json!({"items": [listed], "nextCursor": "<any>"}),
         ),
         case("tx_list", json!({}), json!({"items": [listed], "nextCursor": "<any>"})),
-    ]
+    ];
+    prepare_cases(world).into_iter().chain(others).collect()
 }
